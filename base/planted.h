@@ -67,6 +67,11 @@ enum class Bug : std::uint8_t {
   kScanWaitsForStuckLock,
   kNoRelayBetweenLeaders,
   kSubscriberNeedsAllShards,
+  // docs/internals/decisions/0031-proxy-sessions.md
+  kReplyDroppedUnconfirmed,
+  kSnapshotWithoutReplies,
+  kOutcomeBeforeFinal,
+  kReadResentAfterWrite,
 };
 
 struct Name {
@@ -128,6 +133,10 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kScanWaitsForStuckLock, "scan-waits-for-stuck-lock"},
     {Bug::kNoRelayBetweenLeaders, "no-relay-between-leaders"},
     {Bug::kSubscriberNeedsAllShards, "subscriber-needs-all-shards"},
+    {Bug::kReplyDroppedUnconfirmed, "reply-dropped-unconfirmed"},
+    {Bug::kSnapshotWithoutReplies, "snapshot-without-replies"},
+    {Bug::kOutcomeBeforeFinal, "outcome-before-final"},
+    {Bug::kReadResentAfterWrite, "read-resent-after-write"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

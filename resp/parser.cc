@@ -102,9 +102,38 @@ bool unquote(std::string_view line, char quote, std::size_t& at, std::string& ou
 
 }  // namespace
 
+// The fast path, for a request that has arrived whole and has a few short arguments. Returns false for anything else,
+// including every error, and the general parser then starts from the first byte.
+[[gnu::always_inline]] inline bool RequestParser::parse_short(std::string_view request) {
+  const char* at = request.data() + 1;
+  const char* const end = request.data() + request.size();
+  std::size_t count = 0;
+  if (!take_short_number(at, end, count) || count > kShortArgumentsMax ||
+      static_cast<std::int64_t>(count) > limits_.arguments_max || arguments_.capacity() > kKeptArguments) {
+    return false;
+  }
+  if (arguments_.size() != count) arguments_.resize(count);
+  for (std::string_view& argument : arguments_) {
+    std::size_t size = 0;
+    if (at == end || *at++ != '$' || !take_short_number(at, end, size) ||
+        static_cast<std::size_t>(end - at) < size + 2 || static_cast<std::int64_t>(size) > limits_.bulk_max) {
+      return false;
+    }
+    argument = std::string_view(at, size);
+    at += size + 2;
+  }
+  consumed_ = static_cast<std::size_t>(at - request.data());
+  return true;
+}
+
 RequestParser::Outcome RequestParser::parse(std::string_view buffer) {
-  consumed_ = 0;
   needed_ = 1;
+  const bool may_be_short = !started_ && authenticated_ && scanned_ == 0 && buffer.starts_with('*');
+  return may_be_short && parse_short(buffer) ? Outcome::kRequest : parse_any(buffer);
+}
+
+RequestParser::Outcome RequestParser::parse_any(std::string_view buffer) {
+  consumed_ = 0;
   while (consumed_ < buffer.size()) {
     const std::string_view request = buffer.substr(consumed_);
     const Step step = request.front() == '*' ? parse_multibulk(request) : parse_inline(request);
@@ -165,33 +194,8 @@ RequestParser::Line RequestParser::find_line_end(std::string_view request, char 
   return Line::kComplete;
 }
 
-// The fast path, for a request that has arrived whole and has a few short arguments. Returns false for anything else,
-// including every error, and the general parser then starts from the first byte.
-bool RequestParser::parse_short(std::string_view request) {
-  const char* at = request.data() + 1;
-  const char* const end = request.data() + request.size();
-  std::size_t count = 0;
-  if (!take_short_number(at, end, count) || count > kShortArgumentsMax ||
-      static_cast<std::int64_t>(count) > limits_.arguments_max || arguments_.capacity() > kKeptArguments) {
-    return false;
-  }
-  if (arguments_.size() != count) arguments_.resize(count);
-  for (std::string_view& argument : arguments_) {
-    std::size_t size = 0;
-    if (at == end || *at++ != '$' || !take_short_number(at, end, size) ||
-        static_cast<std::size_t>(end - at) < size + 2 || static_cast<std::int64_t>(size) > limits_.bulk_max) {
-      return false;
-    }
-    argument = std::string_view(at, size);
-    at += size + 2;
-  }
-  position_ = static_cast<std::size_t>(at - request.data());
-  return true;
-}
-
 RequestParser::Step RequestParser::parse_multibulk(std::string_view request) {
   if (!started_) {
-    if (authenticated_ && scanned_ == 0 && parse_short(request)) return Step::kRequest;
     if (const Step step = parse_count(request); step != Step::kRequest) return step;
   }
   while (arguments_left_ > 0) {

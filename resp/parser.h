@@ -84,6 +84,7 @@ class RequestParser {
 
   void begin_request();
   Step parse_inline(std::string_view request);
+  [[nodiscard]] Outcome parse_any(std::string_view buffer);
   bool parse_short(std::string_view request);
   Step parse_multibulk(std::string_view request);
   Step parse_count(std::string_view request);

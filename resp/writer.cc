@@ -14,15 +14,15 @@ namespace {
 constexpr std::size_t kHeaderMax = 1 + kIntegerTextMax + 2;
 
 // "<type><value>\r\n"; returns its length.
-std::size_t format_header(char type, std::int64_t value, char* out) {
+[[gnu::always_inline]] inline std::size_t format_header(char type, std::int64_t value, char* out) {
   out[0] = type;
   std::size_t size = 1;
-  if (value >= 0 && value < 10) {
-    out[size++] = static_cast<char>('0' + value);
-  } else if (value >= 10 && value < 1000) {
-    if (value >= 100) out[size++] = static_cast<char>('0' + value / 100);
-    out[size++] = static_cast<char>('0' + value / 10 % 10);
-    out[size++] = static_cast<char>('0' + value % 10);
+  if (value >= 0 && value < 1000) {
+    const auto small = static_cast<std::uint32_t>(value);
+    const std::uint32_t tens = small / 10;
+    if (tens >= 10) out[size++] = static_cast<char>('0' + tens / 10);
+    if (tens > 0) out[size++] = static_cast<char>('0' + tens % 10);
+    out[size++] = static_cast<char>('0' + small % 10);
   } else {
     size += format_int64(value, out + size);
   }

@@ -39,6 +39,7 @@ std::optional<std::int64_t> StringText::integer() {
 
 void StringText::answer(Context& context) {
   if (!present()) return context.reply.null();
+  if (key_->is_inline()) return context.reply.bulk(key_->inline_bytes());
   if (key_->is_integer()) return context.reply.bulk_integer(key_->integer());
   answer_range(context, 0, size());
 }

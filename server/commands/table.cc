@@ -253,6 +253,51 @@ const Children& children_of(const Command& command) {
   return kChildren[static_cast<std::size_t>(&command - kCommands.data())];
 }
 
+// Most requests name a command of three to seven letters without subcommands. Such a name is looked up as one word,
+// which holds its size and its bytes with the bit for lower case set. Only letters become letters that way.
+constexpr std::size_t kWordNameMin = 3;
+constexpr std::size_t kWordNameMax = 7;
+constexpr int kWordSlotBits = 9;
+
+constexpr std::uint64_t word_of_name(std::string_view name) {
+  std::uint64_t word = name.size();
+  for (const char c : name) word = word << 8 | static_cast<unsigned char>(c) | ('a' - 'A');
+  return word;
+}
+
+constexpr std::size_t slot_of_word(std::uint64_t word) {
+  return word * 0x9e3779b97f4a7c15U >> (64 - kWordSlotBits);
+}
+
+struct WordSlot {
+  std::uint64_t word = 0;
+  std::size_t command = 0;
+};
+using WordSlots = std::array<WordSlot, std::size_t{1} << kWordSlotBits>;
+
+consteval WordSlots index_by_word() {
+  WordSlots slots{};
+  for (std::size_t i = 0; i < kCount; ++i) {
+    const std::string_view name = kCommands[i].name;
+    if (name.size() < kWordNameMin || name.size() > kWordNameMax || kChildren[i].count != 0) continue;
+    if (!std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; })) continue;
+    std::size_t slot = slot_of_word(word_of_name(name));
+    while (slots[slot].word != 0) slot = (slot + 1) % slots.size();
+    slots[slot] = {word_of_name(name), i};
+  }
+  return slots;
+}
+constexpr WordSlots kByWord = index_by_word();
+
+const Command* look_up_word(std::string_view name) {
+  if (name.size() < kWordNameMin || name.size() > kWordNameMax) return nullptr;
+  const std::uint64_t word = word_of_name(name);
+  for (std::size_t slot = slot_of_word(word); kByWord[slot].word != 0; slot = (slot + 1) % kByWord.size()) {
+    if (kByWord[slot].word == word) return &kCommands[kByWord[slot].command];
+  }
+  return nullptr;
+}
+
 // `name` is the whole name, or the container's when `sub` is given.
 const Command* look_up(std::string_view name, std::string_view sub, bool has_sub) {
   if (name.size() + sub.size() >= kNameMax) return nullptr;
@@ -296,6 +341,7 @@ const Command* find_command_named(std::string_view full_name) {
 
 const Command* find_command(std::span<const std::string_view> arguments) {
   if (arguments.empty()) return nullptr;
+  if (const Command* const usual = look_up_word(arguments[0])) return usual;
   const Command* command = look_up(arguments[0], {}, false);
   if (command == nullptr) return nullptr;
   if (children_of(*command).count != 0) {

@@ -30,8 +30,11 @@ class Database {
     return (*slots_)[number];
   }
   [[nodiscard]] const KeyTrie& slot(std::uint32_t number) const {
+    return slots_ == nullptr ? empty_slot() : (*slots_)[number];
+  }
+  [[gnu::noinline]] static const KeyTrie& empty_slot() {
     static const KeyTrie kEmpty;
-    return slots_ == nullptr ? kEmpty : (*slots_)[number];
+    return kEmpty;
   }
 
   std::uint64_t keys = 0;

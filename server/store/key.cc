@@ -62,10 +62,6 @@ std::int64_t Key::integer() const {
   return load<std::int64_t>(value());
 }
 
-std::string_view Key::inline_bytes() const {
-  return {value() + 4, load<std::uint32_t>(value())};
-}
-
 Object* Key::object() const {
   return kind() == Kind::kObject ? load<Object*>(value()) : nullptr;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,12 +27,18 @@ class Key {
   [[nodiscard]] bool fields_expire() const { return (flags_ & kFieldsExpire) != 0; }
   [[nodiscard]] std::uint64_t fields_listed_ms() const;
 
-  [[nodiscard]] bool is_string() const { return type() == Type::kString; }
+  [[nodiscard]] bool is_string() const {
+    return kind() == Kind::kObject ? type() == Type::kString : (flags_ & kJson) == 0;
+  }
   [[nodiscard]] bool is_integer() const { return kind() == Kind::kInteger; }
   [[nodiscard]] std::int64_t integer() const;
   // The bytes of a short string or JSON document. Only if is_inline().
   [[nodiscard]] bool is_inline() const { return kind() == Kind::kInline; }
-  [[nodiscard]] std::string_view inline_bytes() const;
+  [[nodiscard]] std::string_view inline_bytes() const {
+    std::uint32_t size = 0;
+    std::memcpy(&size, value(), sizeof size);
+    return {value() + sizeof size, size};
+  }
   // Everything else. nullptr for integers, short strings and short JSON documents.
   [[nodiscard]] Object* object() const;
 

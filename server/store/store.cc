@@ -145,7 +145,7 @@ void Store::prefetch(std::span<const KeyName> names) const {
   take_steps(std::span(searches).first(names.size()));
 }
 
-const Key* Store::find(std::uint32_t db, std::string_view name) const {
+[[gnu::flatten]] const Key* Store::find(std::uint32_t db, std::string_view name) const {
   const Place found = place(db, name);
   const Key* key = found && !expired(*found.key()) ? found.key() : nullptr;
   if (clock_.read_ms != 0) ++(key != nullptr ? read_hits_ : read_misses_);

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
 #include <span>
 
+#include "base/little_endian.h"
 #include "base/prefetch.h"
 #include "server/store/part.h"
 
@@ -69,8 +70,17 @@ class TrieApproach {
     }
     if (leaf_ == nullptr) return false;
     const std::uint8_t* tags = leaf_->tags();
-    const auto* found = static_cast<const std::uint8_t*>(std::memchr(tags, TrieLeaf::tag(hash_), leaf_->count));
-    if (found != nullptr) candidate_ = leaf_->pointers()[found - tags];
+    const std::uint8_t wanted = TrieLeaf::tag(hash_);
+    for (std::uint32_t first = 0; first < leaf_->count; first += sizeof(std::uint64_t)) {
+      // Compares eight tags at once. The lowest set bit marks the first equal one.
+      constexpr std::uint64_t kOnes = 0x0101010101010101U;
+      const auto differences = load_little<std::uint64_t>(reinterpret_cast<const char*>(tags) + first) ^ wanted * kOnes;
+      const std::uint64_t equal = (differences - kOnes) & ~differences & kOnes << 7;
+      if (equal == 0) continue;
+      const std::uint32_t found = first + static_cast<std::uint32_t>(std::countr_zero(equal)) / 8;
+      if (found < leaf_->count) candidate_ = leaf_->pointers()[found];
+      break;
+    }
     prefetch(candidate_);
     leaf_ = nullptr;
     return false;

@@ -106,17 +106,26 @@ def against_redis(compare: Any, result: dict[str, Any]) -> tuple[str, str, str]:
             f"{min(ratios):.2f} to {max(ratios):.2f}")
 
 
+def leader_cpu(result: dict[str, Any]) -> tuple[str, str]:
+    """Returns the leader's CPU time per command, and its median ratio to Redis's."""
+    ours, theirs = ([sum(us for thread, us in one["threads"].items() if thread.startswith("leader ")) for one in side]
+                    for side in (result[REDRAFT], result[REDIS]))
+    ratios = [one / other for one, other in zip(ours, theirs) if other] or [0.0]
+    return f"{rounded(median(ours))} µs", f"{median(ratios):.2f}"
+
+
 def throughput(effort: Effort) -> Blocks:
     compare = benchmark("compare")
     cells = {cell[0]: cell for cell in compare.CELLS if cell[0] in CELLS}
-    results = paired_rounds(compare, list(cells.values()), effort, 5, 12)
+    results = paired_rounds(compare, list(cells.values()), effort, 7, 10)
     figures = {name: against_redis(compare, result) for name, result in results.items()}
-    rows = [(title, *cells[name][3:5], *figures[name]) for name, title in CELLS.items()]
+    rows = [(title, *cells[name][3:5], *figures[name], *leader_cpu(results[name])) for name, title in CELLS.items()]
     sets, piped_sets, gets, piped_gets = (figures[f"{mode} c=50 P={pipeline}"][1]
                                           for mode in ("SET", "GET") for pipeline in (1, 16))
     facts = describe_setup()
     return {
-        "throughput": table(("Command", "Clients", "Pipeline", "Per second", "Relative to Redis", "Range"), rows),
+        "throughput": table(("Command", "Clients", "Pipeline", "Per second", "Relative to Redis", "Range",
+                             "Leader's CPU time", "Relative to Redis"), rows),
         "throughput summary": paragraph(
             f"With 50 clients, three nodes that share {facts['Cores']} cores reach {sets} times the SET rate and "
             f"{gets} times the GET rate of one {facts['Compared with']} with `appendfsync always`. With pipelines of "
@@ -166,7 +175,8 @@ def failover(effort: Effort) -> Blocks:
     script = benchmark("failover")
     kills = script.kill(effort.rounds(10))
     [transfers] = script.hand_over(effort.rounds(5)).values()
-    times = {**kills, "SIGTERM to the leader": transfers, **script.partition(effort.rounds(5))}
+    times = {**kills, "SIGTERM to the leader": transfers, **script.silent(effort.rounds(7)),
+             **script.partition(effort.rounds(5))}
     rows = [(name, len(values), f"{rounded(median(values))} ms", f"{rounded(max(values))} ms")
             for name, values in times.items()]
     return {"failover": table(("Failure", "Rounds", "Median", "Maximum"), rows),

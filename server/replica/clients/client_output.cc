@@ -69,6 +69,22 @@ void ClientOutput::count(Session& session, const Command& command) {
   ++statistics_.per_command[static_cast<std::size_t>(command.id)].calls;
 }
 
+bool ClientOutput::may_begin_untimed(const Session& session, const Command& command) const {
+  const bool takes_constant_time = command.is(commands::kFast) || command.id == commands::CommandId::kSet;
+  return takes_constant_time && commands::is_simple(command) && !is_own(session, command) && !monitors_.any() &&
+         timings_.ignores_quick(kUntimedBytesMax) && !timings_.hot_keys().active(now_.wall_ms);
+}
+
+std::uint64_t ClientOutput::time_untimed(const Command& command, std::uint64_t begin_ns, std::uint32_t untimed,
+                                         std::uint32_t shares) {
+  const std::uint64_t each_ns = (host_.measure_ns() - begin_ns) / shares;
+  Statistics::PerCommand& one = statistics_.per_command[static_cast<std::size_t>(command.id)];
+  one.nanoseconds += each_ns * untimed;
+  one.microseconds = one.nanoseconds / 1000;
+  timings_.untimed(command, each_ns / 1000, untimed);
+  return begin_ns + each_ns * untimed;
+}
+
 void ClientOutput::count_errors(const Session& session, std::size_t begin) {
   if (session.address().own_process) return;
   const std::string_view reply = session.output_from(begin);

@@ -60,7 +60,7 @@ class ClientOutput {
     std::size_t begin_;
   };
   // Completes the reply that starts at offset `begin`. It is discarded if CLIENT REPLY suppresses it.
-  void end_reply(Session& session, bool silent, std::size_t begin) {
+  [[gnu::always_inline]] void end_reply(Session& session, bool silent, std::size_t begin) {
     if (session.output_from(begin).starts_with('-') || inner_runs_.has_error()) count_errors(session, begin);
     session.traffic.replied(session.output().size() - begin);
     if (silent) session.output().resize(begin);
@@ -89,6 +89,22 @@ class ClientOutput {
   // tell whether the command failed, or was refused because the user lost a permission after sending it.
   std::uint64_t executed(const Session& session, const commands::Command& command, Arguments arguments,
                          std::uint64_t begin_ns, std::string_view reply);
+  // Reading the clock costs as much as a quick command, so the commands of a run are timed together if they are the
+  // same, take constant time, and are small. `untimed` counts those that have run since the clock was read.
+  //
+  // Returns true if the caller may count the command as untimed instead of calling `executed`. `next` is the session's
+  // next pending request.
+  [[nodiscard]] bool may_stay_untimed(const Session& session, const commands::Command& command, Arguments arguments,
+                                      std::string_view reply, const Pending& next, std::uint32_t untimed) const {
+    if (next.command != &command || reply.size() > kUntimedBytesMax || reply.starts_with('-')) return false;
+    std::size_t size = 0;
+    for (const std::string_view argument : arguments) size += kArgumentOverheadMax + argument.size();
+    return size <= kUntimedBytesMax && (untimed == 0 ? may_begin_untimed(session, command) : untimed < kUntimedMax);
+  }
+  // Gives `untimed` commands their part of the time since `begin_ns`, and returns the time at which that part ends. If
+  // `shares` is larger than `untimed`, the rest belongs to the command that has just run.
+  std::uint64_t time_untimed(const commands::Command& command, std::uint64_t begin_ns, std::uint32_t untimed,
+                             std::uint32_t shares);
   // Records a blocked command that has now been served in the statistics, with no execution time.
   void executed_later(const Session& session, const commands::Command& command, Arguments arguments,
                       std::string_view reply) {
@@ -107,6 +123,12 @@ class ClientOutput {
   [[nodiscard]] InnerRuns& inner_runs() { return inner_runs_; }
 
  private:
+  static constexpr std::size_t kUntimedBytesMax = 1024;
+  static constexpr std::size_t kArgumentOverheadMax = 16;  // in RESP
+  static constexpr std::uint32_t kUntimedMax = 31;
+
+  [[nodiscard]] bool may_begin_untimed(const Session& session, const commands::Command& command) const;
+
   Host& host_;
   const StateMachine& state_;
   Sessions& sessions_;

@@ -73,6 +73,33 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
       proxy_sessions_(proxy_sessions),
       handlers_(handlers) {}
 
+// Returns true if no stage would refuse or hold the request.
+[[gnu::always_inline]] inline bool Dispatcher::joins(Run& run, Session& session, const Command& command,
+                                                     Arguments arguments) {
+  if (!commands::is_simple(command)) return false;
+  if (!run.begun) run = begin_run(session);
+  if (!run.begun || !checks_.passes_in_run(session, command, arguments)) return false;
+  if (run.sharded && !serves_keys(*state_.store(), command, arguments)) return false;
+  if (!command.is(commands::kWrite)) return true;
+  return run.writes && !(run.limits_memory && memory_.out_of_memory(session, command));
+}
+
+[[gnu::always_inline]] inline bool Dispatcher::route(Session& session, Arguments arguments, Run& run) {
+  std::vector<std::string_view> renamed;
+  const Command* command = checks_.find(session, arguments, renamed);
+  if (!run.begun) session.active_ms = now_.monotonic_us / 1000;
+  if (command != nullptr) session.last_command = command->name;
+  if (command == nullptr || !joins(run, session, *command, arguments)) {
+    run = {};
+    return pass_stages(session, command, arguments);
+  }
+  if (command->is(commands::kWrite) || (session.proxy.session != nullptr && proxy_sessions_.logs_read(session))) {
+    return handlers_.writes.propose(session, command->id, *command, arguments);
+  }
+  handlers_.reads.add_simple(session, *command, arguments);
+  return true;
+}
+
 bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
   if (ProxySessions::is_own(session, arguments)) return proxy_sessions_.serve(session, arguments);
   session.silent = session.options.reply_mode != ReplyMode::kOn;
@@ -87,32 +114,6 @@ bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
   // CLIENT REPLY SKIP applies only to the next command, unless that command is CLIENT REPLY again.
   if (skip_once && session.silent) session.options.reply_mode = ReplyMode::kOn;
   return true;
-}
-
-inline bool Dispatcher::route(Session& session, Arguments arguments, Run& run) {
-  std::vector<std::string_view> renamed;
-  const Command* command = checks_.find(session, arguments, renamed);
-  session.active_ms = now_.monotonic_us / 1000;
-  if (command != nullptr) session.last_command = command->name;
-  if (command == nullptr || !joins(run, session, *command, arguments)) {
-    run = {};
-    return pass_stages(session, command, arguments);
-  }
-  if (command->is(commands::kWrite) || (session.proxy.session != nullptr && proxy_sessions_.logs_read(session))) {
-    return handlers_.writes.propose(session, command->id, *command, arguments);
-  }
-  handlers_.reads.add_simple(session, *command, arguments);
-  return true;
-}
-
-// Returns true if no stage would refuse or hold the request.
-inline bool Dispatcher::joins(Run& run, Session& session, const Command& command, Arguments arguments) {
-  if (!commands::is_simple(command)) return false;
-  if (!run.begun) run = begin_run(session);
-  if (!run.begun || !checks_.passes_in_run(session, command, arguments)) return false;
-  if (run.sharded && !serves_keys(*state_.store(), command, arguments)) return false;
-  if (!command.is(commands::kWrite)) return true;
-  return run.writes && !(run.limits_memory && memory_.out_of_memory(session, command));
 }
 
 // Asks each stage whether it would let every simple command of this connection pass. The result has not begun if one

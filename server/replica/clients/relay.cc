@@ -51,7 +51,7 @@ std::string Relay::greeting() const {
 }
 
 Relay::Loss Relay::receive(std::uint64_t node, std::uint64_t boot, std::string_view frame,
-                    const std::function<void(const Message&)>& deliver) {
+                           const std::function<void(const Message&)>& deliver) {
   if (frame.size() < kHeaderSize) return Loss::kCertain;
   const char kind = frame.front();
   const std::uint64_t number = load_little<std::uint64_t>(frame.data() + 1);

@@ -3,41 +3,34 @@
 #include <algorithm>
 
 namespace redraft::replica {
-namespace {
 
 void grow_in_pieces(Host& host, std::string& bytes, std::size_t size) {
-  if (size <= bytes.capacity()) return;
+  if (size <= kPayloadMax || size <= bytes.capacity()) return;
   std::string larger;
   larger.reserve(std::max(size, 2 * bytes.size()));
-  for (std::size_t at = 0; at < bytes.size(); at += kPayloadMax) {
-    larger.append(bytes, at, kPayloadMax);
-    host.pump();
-  }
+  append_in_pieces(host, larger, bytes);
   bytes.swap(larger);
 }
 
-}  // namespace
+void append_in_pieces(Host& host, std::string& to, std::string_view bytes) {
+  for (; bytes.size() > kPayloadMax; bytes.remove_prefix(kPayloadMax)) {
+    to += bytes.substr(0, kPayloadMax);
+    host.pump();
+  }
+  to += bytes;
+}
 
 void append_in_pieces(Host& host, std::string& to, const CommandHeader& header,
                       std::span<const std::string_view> arguments) {
-  const std::size_t size = to.size() + encoded_size(header, arguments);
-  if (size > kPayloadMax) grow_in_pieces(host, to, size);
+  const std::size_t size = encoded_size(header, arguments);
+  grow_in_pieces(host, to, to.size() + size);
+  if (size <= kPayloadMax) return append_command(to, header, arguments);
   append_header(to, header);
-  append_in_pieces(host, to, arguments);
-}
-
-void append_in_pieces(Host& host, std::string& to, std::span<const std::string_view> arguments) {
-  std::size_t size = 1;  // a lower bound
-  for (const std::string_view argument : arguments) size += 1 + argument.size();
-  if (to.size() + size > kPayloadMax) grow_in_pieces(host, to, to.size() + encoded_size({}, arguments));
-  if (size <= kPayloadMax) return append_arguments(to, arguments);
   append_size(to, arguments.size());
   for (const std::string_view argument : arguments) {
     append_size(to, argument.size());
-    for (std::size_t at = 0; at < argument.size(); at += kPayloadMax) {
-      to += argument.substr(at, kPayloadMax);
-      host.pump();
-    }
+    append_in_pieces(host, to, argument);
+    if (!argument.empty()) host.pump();
   }
 }
 

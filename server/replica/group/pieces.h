@@ -16,8 +16,9 @@ namespace redraft::replica {
 // election timeout on a busy machine.
 void append_in_pieces(Host& host, std::string& to, const CommandHeader& header,
                       std::span<const std::string_view> arguments);
-// The same for append_arguments.
-void append_in_pieces(Host& host, std::string& to, std::span<const std::string_view> arguments);
+// The same for plain bytes, for which `grow_in_pieces` must have made room.
+void append_in_pieces(Host& host, std::string& to, std::string_view bytes);
+void grow_in_pieces(Host& host, std::string& bytes, std::size_t size);
 
 // Splits a command that is too large for one entry into fragment commands, which the state machine reassembles.
 class Pieces {

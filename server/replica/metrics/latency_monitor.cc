@@ -25,10 +25,10 @@ std::uint64_t Histogram::upper_bound(std::size_t bucket) {
   return ((16 + step + 1) << (top - kStepBits)) - 1;
 }
 
-void Histogram::add(std::uint64_t microseconds) {
-  ++counts_[bucket(microseconds)];
-  ++count_;
-  sum_ += microseconds;
+void Histogram::add(std::uint64_t microseconds, std::uint64_t times) {
+  counts_[bucket(microseconds)] += times;
+  count_ += times;
+  sum_ += microseconds * times;
 }
 
 std::uint64_t Histogram::percentile(double percent) const {
@@ -110,10 +110,10 @@ const Histogram* LatencyMonitor::stage(std::string_view name) const {
   return nullptr;
 }
 
-void LatencyMonitor::add_command(std::uint16_t command_id, std::uint64_t microseconds) {
+void LatencyMonitor::add_command(std::uint16_t command_id, std::uint64_t microseconds, std::uint64_t times) {
   if (command_id >= commands_.size()) commands_.resize(command_id + 1u);
   if (commands_[command_id] == nullptr) commands_[command_id] = std::make_unique<Histogram>();
-  commands_[command_id]->add(microseconds);
+  commands_[command_id]->add(microseconds, times);
 }
 
 const Histogram* LatencyMonitor::command(std::uint16_t command_id) const {

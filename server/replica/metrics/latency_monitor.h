@@ -15,7 +15,7 @@ namespace redraft::replica::local {
 // about 6 % too large. 4 KiB.
 class Histogram {
  public:
-  void add(std::uint64_t microseconds);
+  void add(std::uint64_t microseconds, std::uint64_t times = 1);
   [[nodiscard]] std::uint64_t count() const { return count_; }
   [[nodiscard]] std::uint64_t sum() const { return sum_; }
   // The value that `percent` of all samples do not exceed; 0 without samples.
@@ -81,7 +81,7 @@ class LatencyMonitor {
   [[nodiscard]] const Histogram* stage(std::string_view name) const;
 
   // One execution, by command id.
-  void add_command(std::uint16_t command_id, std::uint64_t microseconds);
+  void add_command(std::uint16_t command_id, std::uint64_t microseconds, std::uint64_t times = 1);
   [[nodiscard]] const Histogram* command(std::uint16_t command_id) const;
   void reset_commands() {
     commands_.clear();

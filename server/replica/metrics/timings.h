@@ -54,6 +54,18 @@ class Timings {
     if (values.latency_monitor_threshold_ms != 0) note_spike("command", taken_us, wall_ms);
   }
   // Returns true if the command qualifies for COMMANDLOG.
+  // Records `count` commands that were not timed one by one, and took `taken_us` each on average.
+  void untimed(const commands::Command& command, std::uint64_t taken_us, std::uint64_t count) {
+    if (settings_.values().latency_tracking)
+      latency_.add_command(static_cast<std::uint16_t>(command.id), taken_us, count);
+  }
+  // Returns false if COMMANDLOG could want even a quick command whose request and reply have at most `size` bytes.
+  [[nodiscard]] bool ignores_quick(std::uint64_t size) const {
+    constexpr std::uint64_t kQuickMax_us = 1000;
+    const Values& values = settings_.values();
+    return values.slowlog_log_slower_than_us >= kQuickMax_us && values.large_request_bytes > size &&
+           values.large_reply_bytes > size;
+  }
   [[nodiscard]] bool is_costly(const commands::Command& command, const Cost& cost) const {
     const Values& values = settings_.values();
     return (cost.taken_us >= values.slowlog_log_slower_than_us || cost.request_bytes >= values.large_request_bytes ||

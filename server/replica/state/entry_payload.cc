@@ -129,17 +129,6 @@ void append_header(std::string& to, const CommandHeader& header) {
   to.append(bytes, static_cast<std::size_t>(put_header(bytes, header) - bytes));
 }
 
-void append_arguments(std::string& to, std::span<const std::string_view> arguments) {
-  const std::size_t begin = to.size();
-  to.append(size_of_arguments(arguments), '\0');
-  put_arguments(to.data() + begin, arguments);
-}
-
-void read_arguments(std::string_view bytes, std::vector<std::string_view>& arguments) {
-  const bool well_formed = take_arguments(bytes, arguments);
-  ensure(well_formed, "this process has encoded the arguments");
-}
-
 void append_size(std::string& to, std::size_t size) {
   char bytes[kVarintMax];
   to.append(bytes, static_cast<std::size_t>(put_varint(bytes, size) - bytes));

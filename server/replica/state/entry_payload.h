@@ -53,9 +53,6 @@ void append_command(std::string& to, const CommandHeader& header, std::span<cons
 // A command is its header followed by its arguments, which are a count and each argument after its size.
 void append_header(std::string& to, const CommandHeader& header);
 void append_size(std::string& to, std::size_t size);
-void append_arguments(std::string& to, std::span<const std::string_view> arguments);
-// Decodes the result of `append_arguments`, which must be well-formed.
-void read_arguments(std::string_view bytes, std::vector<std::string_view>& arguments);
 
 // The open batch: commands gather until it is closed as one entry.
 class PayloadWriter {

@@ -4,8 +4,8 @@
 
 namespace redraft::replica {
 
-void KeyGroup::add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments,
-                   store::KeyHashes* hashes) {
+void KeyGroup::add_several(const commands::Command& command, std::uint32_t db,
+                           std::span<const std::string_view> arguments, store::KeyHashes* hashes) {
   const commands::KeyRange& range = command.range;
   if (range.first <= 0) return add_movable(command, db, arguments);
   const auto size = static_cast<std::ptrdiff_t>(arguments.size());

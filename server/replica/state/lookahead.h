@@ -21,11 +21,25 @@ class KeyGroup {
   // Adds as many of the command's keys as fit. The bytes of the arguments must stay valid until `prefetch`. If
   // arguments[1] is a key, `prefetch` may store its hashes in `hashes`.
   void add(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments,
-           store::KeyHashes* hashes = nullptr);
+           store::KeyHashes* hashes = nullptr) {
+    if (command.range.first != 1 || command.range.last != 1 || arguments.size() < 2 || full()) {
+      return add_several(command, db, arguments, hashes);
+    }
+    store::Store::KeyName& name = names_[count_++];
+    name.db = db;
+    name.name = arguments[1];
+    name.changes = !command.is(commands::kReadonly);
+    name.hashes = hashes;
+    if (arguments.size() == 2) return;
+    name.first = arguments[2];
+    name.last = arguments.back();
+  }
   // Does nothing for a single key, whose lookup would merely be done twice.
   void prefetch(const store::Store& store) const;
 
  private:
+  void add_several(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments,
+                   store::KeyHashes* hashes);
   void add_movable(const commands::Command& command, std::uint32_t db, std::span<const std::string_view> arguments);
 
   std::vector<std::uint32_t> positions_;  // the positions of one command's keys

@@ -169,11 +169,22 @@ class Transfer(unittest.TestCase):
             far.ask("CLUSTER", "FAILOVER")
         self.assertEqual([self.client.read().plain() for _ in range(100)], list(range(1, 101)))
 
-    def test_a_write_without_reply_that_is_in_doubt_closes_the_connection(self):
+    def test_a_write_without_reply_continues_after_a_crash(self):
         self.client.send_raw(command("CLIENT", "REPLY", "OFF"))
         self.block(self.client, "BLPOP", "queue", 0)
         self.leader.kill()
-        self.assertTrue(self.client.at_end())
+        self.assertEqual(self.other.ask("RPUSH", "queue", "first", "second"), 2)
+        self.assertEqual(self.client.ask("CLIENT", "REPLY", "ON"), b"OK")
+        self.assertEqual(self.client.ask("LRANGE", "queue", 0, -1), [b"second"])
+
+    def test_without_retries_a_write_without_reply_that_is_in_doubt_closes_the_connection(self):
+        with self.near.connect() as direct:
+            direct.ask("CONFIG", "SET", "proxy-retry-writes", "no")
+        client = self.connect()
+        client.send_raw(command("CLIENT", "REPLY", "OFF"))
+        self.block(client, "BLPOP", "queue", 0)
+        self.leader.kill()
+        self.assertTrue(client.at_end())
 
     def test_a_refused_client_reply_changes_nothing(self):
         self.client.ask("ACL", "SETUSER", "loud", "reset", "on", "nopass", "+@all", "-client|reply", "~*")

@@ -303,7 +303,13 @@ class Plain(LostReplies):
 
 
 class FailedWrites(LostReplies):
-    """A request that has failed stores no id. When it is resent, it must not run after the later writes."""
+    """A request that has failed must not run after the later writes. Its session has its error."""
+
+    REFUSED_TRANSACTION = (b"-OOM ", b"-EXECABORT ")
+
+    def lost(self, error):
+        """Returns the beginning of the reply to a request whose error was dropped."""
+        return error
 
     def setUp(self):
         super().setUp()
@@ -321,7 +327,12 @@ class FailedWrites(LostReplies):
         return clients
 
     def expect(self, client, replies):
-        self.assertEqual([plain_with_errors(client.read()) for _ in replies], replies)
+        for expected in replies:
+            reply = client.read()
+            if isinstance(expected, bytes) and expected.startswith(b"-"):
+                self.assertEqual(reply.raw[:len(expected)], expected)
+            else:
+                self.assertEqual(plain_with_errors(reply), expected)
 
     def test_a_failed_script_does_not_run_after_a_later_write(self):
         keys = self.keys
@@ -336,7 +347,7 @@ class FailedWrites(LostReplies):
         wait_for(lambda: ask(self.leader, "EXISTS", *keys) == len(keys), "later writes")
         self.leader.kill()
         for client, key, (_, replies) in zip(clients, keys, later):
-            self.expect(client, [1, NO_EFFECT, *replies])
+            self.expect(client, [1, self.lost(b"-ERR unset"), *replies])
             self.assertEqual(client.ask("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key), 2)
 
     def test_a_write_that_maxmemory_refused_runs_only_if_no_later_write_has(self):
@@ -351,7 +362,8 @@ class FailedWrites(LostReplies):
         client.send_raw(command("INCR", last) * 2)
         wait_for(lambda: "requests" in self.relay.dropped, "lost requests")
         self.leader.kill()
-        self.expect(client, [NO_EFFECT, b"OK", b"QUEUED", NO_EFFECT, NO_EFFECT, 1, 1, 2])
+        refused = self.lost(b"-OOM ")
+        self.expect(client, [refused, b"OK", *self.REFUSED_TRANSACTION, refused, 1, 1, 2])
         self.assertIsNone(client.ask("GET", key))
 
     def test_a_denied_write_does_not_run_at_the_shard_that_its_slot_has_moved_to(self):
@@ -365,8 +377,21 @@ class FailedWrites(LostReplies):
             ask(self.leader, "CLUSTER", "SETSLOT", slot_of(key), "NODE", self.cluster.name(0))
             wait_for(lambda: isinstance(call(self.proxy, "EXISTS", key), int), "slot move")
         self.leader.kill()
-        self.expect(client, [1, NO_EFFECT, 1])
+        self.expect(client, [1, self.lost(b"-NOPERM "), 1])
         self.assertIsNone(client.ask("GET", denied))
+
+
+class FailedWritesAtLevelThree(FailedWrites):
+    """The proxy sends ids instead of beginning a session. A request that has failed stores no id, and no reply."""
+
+    REFUSED_TRANSACTION = (b"QUEUED", NO_EFFECT)
+
+    @classmethod
+    def options(cls):
+        return ("--feature-level-max", 3)
+
+    def lost(self, error):
+        return NO_EFFECT
 
 
 class Encrypted(LostReplies):

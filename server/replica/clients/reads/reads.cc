@@ -74,7 +74,7 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
       searches_(searches),
       drain_(std::move(drain)) {}
 
-void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries) {
+[[gnu::noinline]] void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries) {
   output_.count(session, command);
   Pending pending{
       .kind = Pending::Kind::kRead, .silent = session.silent, .command = &command, .number = session.command_number};
@@ -91,7 +91,7 @@ void Reads::add(Session& session, const commands::Command& command, Arguments ar
   place(session, pending);
 }
 
-void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
+[[gnu::flatten]] void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
   if (session.tracking != nullptr || session.keeps_reply_of(command)) return add(session, command, arguments);
   output_.count(session, command);
   Pending pending{.kind = Pending::Kind::kRead,
@@ -144,6 +144,9 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
   const std::uint64_t outer = std::exchange(running_.session, session.id());
   const std::size_t output_max = session.output().size() + kRunReplyBytesMax;
   std::uint64_t begin_ns = host_.measure_ns();
+  const Pushes::Running running(pushes_);
+  const commands::Command* untimed_command = nullptr;
+  std::uint32_t untimed = 0;
   std::size_t answered = 0;
   bool waits = false;
   for (; answered < store::Store::kPrefetchMax && !session.pending.empty(); ++answered) {
@@ -155,25 +158,34 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
     kept_arguments(session, head, arguments);
     const store::Store::KnownKey known(store, arguments[1], head.key_hashes);
     if (is_sharded && !serves_keys(store, *head.command, arguments)) break;
-    const Pushes::Running running(pushes_);
     context.command = head.command;
     context.arguments = arguments;
     context.db = head.db;
     store.begin_read(context.clock_ms, session.options.import_source);
     call_handler(session, head, context);
     const bool needs_clock = store.end_read() && by_leader_clock;
-    waits = needs_clock || !still_leads(head);
+    waits = needs_clock || (first.round > group_.reads().passed_by_quorum() && !still_leads(head));
     if (waits) {
       session.output().resize(begin);
       wait_again(session, head, needs_clock);
       break;
     }
     host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), context.clock_ms});
-    begin_ns += output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));
+    const std::string_view reply = session.output_from(begin);
+    if (session.pending.size() > 1 &&
+        output_.may_stay_untimed(session, *head.command, arguments, reply, session.pending[1], untimed)) {
+      untimed_command = head.command;
+      ++untimed;
+    } else {
+      if (untimed != 0) begin_ns = output_.time_untimed(*head.command, begin_ns, untimed, untimed + 1);
+      untimed = 0;
+      begin_ns += output_.executed(session, *head.command, arguments, begin_ns, reply);
+    }
     count_keyspace_lookups();
     output_.end_reply(session, head.silent, begin);
     session.pending.pop_front();
   }
+  if (untimed != 0) output_.time_untimed(*untimed_command, begin_ns, untimed, untimed);
   running_.session = outer;
   --read_depth_;
   return answered > 0 || waits ? std::optional(answered) : std::nullopt;
@@ -411,7 +423,7 @@ void Reads::block(Session& session, Pending& head, commands::ReadWait wait) {
   if (session.half_closed) closer_.close_now(session);
 }
 
-std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
+[[gnu::flatten]] std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
   KeyGroup group;
   std::size_t seen = 0;
   std::size_t looked_at = 0;  // bounds the scan, since many reads have no key

@@ -67,7 +67,7 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
 
 void AppliedReplies::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
-  serving_.ended_ns = 0;
+  serving_.ended_ns = serving_.untimed = 0;
   // Sessions are prefetched in groups of kSessionsPrefetched. Prefetch the first group here, which may be smaller;
   // `open` prefetches each later group when it reaches it.
   prefetch_for_replies(sessions_, serving_.writers.first(batch.writers.size() % kSessionsPrefetched));
@@ -112,6 +112,29 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
   return serving_.session->writer();
 }
 
+// In a run of writes, the measured time of each begins where the previous one's ends.
+[[gnu::always_inline]] inline void AppliedReplies::record_execution(Session& session, const Command& sent_as,
+                                                                    const Applied& command, const Ran& ran) {
+  const bool is_as_sent = command.header.id == sent_as.id;
+  const std::string_view reply = session.output_from(serving_.begin);
+  const bool continues = !serving_.writers.empty() && serving_.writers.front() == session.id() &&
+                         session.pending.size() > 1 && session.pending[1].kind == Pending::Kind::kWrite;
+  if (continues && is_as_sent &&
+      output_.may_stay_untimed(session, sent_as, command.arguments, reply, session.pending[1], serving_.untimed)) {
+    ++serving_.untimed;
+    serving_.ended_ns = serving_.began_ns;
+    return;
+  }
+  if (const std::uint32_t untimed = std::exchange(serving_.untimed, 0)) {
+    serving_.began_ns = output_.time_untimed(sent_as, serving_.began_ns, untimed, untimed + 1);
+  }
+  const Arguments shown = is_as_sent ? command.arguments : sent(sent_as, command, ran, serving_.words);
+  const std::uint64_t taken_ns = output_.executed(session, sent_as, shown, serving_.began_ns, reply);
+  group_.command_took(command.header.id, taken_ns);
+  if (continues) serving_.ended_ns = serving_.began_ns + taken_ns;
+  if (!is_as_sent) serving_.words = std::vector<std::string_view>();
+}
+
 void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (commands::Effects* const effects = redis_replicas_.effects()) effects->flush();
   if (ran.id) idempotency_.applied(*ran.id);
@@ -133,16 +156,7 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
       output_.show(&session, self_.node, command.header.db, *head.command, command.arguments);
     }
   } else if (head.command != nullptr && static_cast<std::size_t>(head.command->id) < statistics_.per_command.size()) {
-    const bool is_as_sent = command.header.id == head.command->id;
-    const Arguments shown = is_as_sent ? command.arguments : sent(*head.command, command, ran, serving_.words);
-    const std::uint64_t taken_ns =
-        output_.executed(session, *head.command, shown, serving_.began_ns, session.output_from(serving_.begin));
-    group_.command_took(command.header.id, taken_ns);
-    // In a run of writes, the measured time of each begins where the previous one's ends.
-    const bool continues = !serving_.writers.empty() && serving_.writers.front() == session.id() &&
-                           session.pending.size() > 1 && session.pending[1].kind == Pending::Kind::kWrite;
-    if (continues) serving_.ended_ns = serving_.began_ns + taken_ns;
-    if (!is_as_sent) serving_.words = std::vector<std::string_view>();
+    record_execution(session, *head.command, command, ran);
   }
   // A large commit arrives in fragments.
   if (command.header.id == CommandId::kShardCommit || command.header.id == CommandId::kFragment) [[unlikely]] {

@@ -50,11 +50,13 @@ class AppliedReplies {
     std::size_t begin = 0;       // offset of the reply in the session's output
     std::uint64_t began_ns = 0;
     std::uint64_t ended_ns = 0;           // not 0 if the next command continues a run
+    std::uint32_t untimed = 0;            // see ClientOutput::may_stay_untimed
     std::vector<std::string_view> words;  // the arguments that the client sent, if others were logged
     std::string unread;  // buffer for replies that no client reads
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
   };
 
+  void record_execution(Session& session, const commands::Command& sent_as, const Applied& command, const Ran& ran);
   void count_keyspace_lookups();
 
   Host& host_;

@@ -15,6 +15,17 @@ Session* find_caller(const Self& self, Sessions& sessions, const Caller& caller)
   return ours ? sessions.find_numbered(id.number) : nullptr;
 }
 
+[[gnu::noinline]] void keep_long_arguments(Host& host, std::string& arena, std::size_t size,
+                                           std::span<const std::string_view> arguments) {
+  grow_in_pieces(host, arena, arena.size() + size);
+  append_little<std::uint64_t>(arena, arguments.size());
+  for (const std::string_view argument : arguments) {
+    append_little<std::uint64_t>(arena, argument.size());
+    append_in_pieces(host, arena, argument);
+    if (size > kPayloadMax && !argument.empty()) host.pump();
+  }
+}
+
 void keep_command(Host& host, Session& session, Pending& pending, const CommandHeader& header,
                   std::span<const std::string_view> arguments) {
   pending.offset = session.arena.size();

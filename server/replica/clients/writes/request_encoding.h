@@ -1,10 +1,13 @@
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string_view>
 #include <vector>
 
+#include "base/little_endian.h"
 #include "server/replica/group/group.h"
 #include "server/replica/group/pieces.h"
 #include "server/replica/session.h"
@@ -21,15 +24,37 @@ namespace redraft::replica {
 // Returns the session that `caller` from a log entry refers to, or null if that client is not connected to this node.
 [[nodiscard]] Session* find_caller(const Self& self, Sessions& sessions, const Caller& caller);
 
-// Copies a read's arguments into the session's arena, where they stay until it has run.
+// The arena holds a read's arguments until it has run: their number, and each argument after its size. The numbers have
+// a fixed width, because every read is decoded twice.
+void keep_long_arguments(Host& host, std::string& arena, std::size_t size, std::span<const std::string_view> arguments);
 inline void keep_arguments(Host& host, Session& session, Pending& read, std::span<const std::string_view> arguments) {
+  constexpr std::size_t kShortMax = 512;
+  std::size_t size = sizeof(std::uint64_t);
+  for (const std::string_view argument : arguments) size += sizeof(std::uint64_t) + argument.size();
   read.offset = session.arena.size();
-  append_in_pieces(host, session.arena, arguments);
-  read.size = session.arena.size() - read.offset;
+  read.size = size;
+  if (size > kShortMax || read.offset + size > kPayloadMax) {
+    return keep_long_arguments(host, session.arena, size, arguments);
+  }
+  std::array<char, kShortMax> bytes;
+  store_little<std::uint64_t>(bytes.data(), arguments.size());
+  char* to = bytes.data() + sizeof(std::uint64_t);
+  for (const std::string_view argument : arguments) {
+    store_little<std::uint64_t>(to, argument.size());
+    to = std::copy(argument.begin(), argument.end(), to + sizeof(std::uint64_t));
+  }
+  session.arena.append(bytes.data(), size);
 }
 // Decodes those arguments. They point into the arena. Returns the read's idempotency key, which is not among them.
-inline Once kept_arguments(const Session& session, const Pending& read, std::vector<std::string_view>& arguments) {
-  read_arguments({session.arena.data() + read.offset, read.size}, arguments);
+[[gnu::always_inline]] inline Once kept_arguments(const Session& session, const Pending& read,
+                                                  std::vector<std::string_view>& arguments) {
+  const char* from = session.arena.data() + read.offset;
+  if (const auto count = load_little<std::uint64_t>(from); count != arguments.size()) arguments.resize(count);
+  from += sizeof(std::uint64_t);
+  for (std::string_view& argument : arguments) {
+    argument = {from + sizeof(std::uint64_t), load_little<std::uint64_t>(from)};
+    from = argument.data() + argument.size();
+  }
   if (!read.has_id) return {};
   const Once once{arguments.back(), session.writer().resp3()};
   arguments.pop_back();
