@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/planted.h"
 #include "resp/writer.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/proxied_connection.h"
@@ -176,6 +177,7 @@ void ProxiedConnection::on_outcome(std::string_view reply) {
     answer_in_doubt();
   } else {
     for (std::size_t i = 0; i < replies.size() && !over_; ++i) {
+      if (planted::is(planted::Bug::kReadResentAfterWrite) && in_doubt_[i].command->is(commands::kReadonly)) break;
       queue_.push_back(std::move(in_doubt_[i]));
       queue_.front().has_id = false;
       replies[i].text.empty() ? answer_unsent(kNoEffect) : answer_stored(replies[i].text);

@@ -85,7 +85,7 @@ void Store::write_store_record() {
   idempotency_table_.append_settings(body, true);
   if (!session_table_.empty()) {
     put_bytes(body, SessionTable::kSetting);
-    put_bytes(body, session_table_.encode(true));
+    put_bytes(body, session_table_.encode(!planted::is(planted::Bug::kSnapshotWithoutReplies)));
   }
   put_number(body, next_user_);
   put_number(body, users_.size());

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "base/planted.h"
 #include "resp/number.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/session_marks.h"
@@ -167,8 +168,8 @@ bool ProxySessions::answer(Session& session, const Question& question) {
   const SessionTable& table = state_.store()->session_table();
   const SessionTable::Session* const record = table.find(question.key);
   const bool has_expired = record == nullptr && table.has_expired(question.key);
-  const bool is_final =
-      state_.applied_term().value > question.key.term || (record != nullptr && record->closed_ms != 0);
+  const bool is_final = state_.applied_term().value > question.key.term ||
+                        (record != nullptr && record->closed_ms != 0) || planted::is(planted::Bug::kOutcomeBeforeFinal);
   const bool is_late = now_.monotonic_us >= question.give_up_us;
   resp::Writer& reply = session.writer();
   if (!group_.leading() || question.key.term > group_.raft()->term().value) {

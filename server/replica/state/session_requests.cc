@@ -29,8 +29,9 @@ std::uint64_t logged_number(std::string_view word) {
 void StateMachine::execute_in_session(const Applied& command, const SessionMark& mark, resp::Writer& reply, Ran& ran) {
   SessionTable& table = store_->session_table();
   const SessionTable::Request request{{mark.term, command.header.connection}, command.header.number};
+  const std::uint64_t confirmed = planted::is(planted::Bug::kReplyDroppedUnconfirmed) ? request.number : mark.confirmed;
   SessionTable::Session* const session =
-      mark.term == applied_term_.value ? table.open(request.session, mark.confirmed) : nullptr;
+      mark.term == applied_term_.value ? table.open(request.session, confirmed) : nullptr;
   if (session == nullptr) {
     ran.refused = true;
     reply.raw(kNodeSpeaks);
