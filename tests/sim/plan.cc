@@ -276,6 +276,7 @@ Plan draw_copies(std::uint64_t seed) {
 Plan draw_proxies(std::uint64_t seed) {
   Plan plan = seed % 2 == 0 ? draw_all(seed) : draw_crashes(seed);
   plan.proxied = true;
+  if (seed % 7 == 0) plan.feature_level_max = 3;  // the last level without sessions
   for (const WorkloadKind kind : {WorkloadKind::kBank, WorkloadKind::kCompareAndSet, WorkloadKind::kRetries}) {
     if (std::ranges::find(plan.workloads, kind) == plan.workloads.end()) plan.workloads.push_back(kind);
   }

@@ -34,6 +34,9 @@ Aim aim_at(planted::Bug bug) {
       return Aim::kPoison;
     case planted::Bug::kAppendBehindCut:
       return Aim::kCrashes;
+    case planted::Bug::kSnapshotWithoutReplies:
+    case planted::Bug::kOutcomeBeforeFinal:
+      return Aim::kProxies;
     default:
       return Aim::kAll;
   }
@@ -84,7 +87,7 @@ bool print_planted_table(const RunOptions& options) {
     all = print_row(search, name_of(bug)) && all;
   }
   for (const planted::Name& named : planted::kNames) {
-    const bool needs_shards = named.bug >= planted::Bug::kUnlockWithoutIndex;
+    const bool needs_shards = named.bug >= planted::Bug::kUnlockWithoutIndex && aim_at(named.bug) != Aim::kProxies;
     if ((only_shards && !needs_shards) || (one && options.planted != named.bug)) continue;
     RunOptions search = options;
     if (needs_shards && !only_shards) search.shards = {1, shards::ShardPlan::kSmallMax};

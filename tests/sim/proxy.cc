@@ -3,9 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/replica/state/shard_steps.h"
 #include "tests/sim/client.h"
+#include "tests/sim/model.h"
 
 namespace redraft::sim {
+namespace {
+
+// Returns the word after CLIENT PROXIED, or an empty string for another command.
+std::string_view proxied_form(const Command& command) {
+  return command.size() >= 3 && command[0] == "CLIENT" && command[1] == "PROXIED" ? std::string_view(command[2]) : "";
+}
+
+}  // namespace
 
 Proxy::Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Schedule& schedule, Ledger& ledger,
              std::vector<Node*> nodes)
@@ -19,6 +29,7 @@ Proxy::Proxy(ClientEnd& client, std::uint64_t client_id, std::uint64_t seed, Sch
 void Proxy::client_connects(std::uint64_t token) {
   client_token_ = token;
   proxied_.emplace(proxy::ClientOrigin{.local = true});
+  proxied_->set_retries_writes(retries_writes_);
   target_ = random_.below(nodes_.size());
   connect_later();
   watch_later();
@@ -31,7 +42,12 @@ void Proxy::client_sends(std::uint64_t token, std::string_view bytes) {
   settle();
 }
 
+// The session is often left open, as it is when a proxy dies.
 void Proxy::client_closes() {
+  if (number_ != 0 && proxied_->to_leader().empty() && random_.chance(1, 2)) {
+    proxied_->end_session();
+    send(std::exchange(proxied_->to_leader(), {}));
+  }
   client_token_ = 0;
   disconnect();
 }
@@ -60,6 +76,7 @@ void Proxy::disconnect() {
   number_ = answered_ = 0;
   requests_.clear();
   replies_.clear();
+  awaited_.clear();
 }
 
 void Proxy::watch_later() {
@@ -107,8 +124,13 @@ void Proxy::send(std::string bytes) {
   auto parser = resp::RequestParser::without_limits();
   while (parser.parse(requests_) == resp::RequestParser::Outcome::kRequest) {
     const Command command(parser.arguments().begin(), parser.arguments().end());
-    ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()});
     requests_.erase(0, parser.consumed());
+    const std::string_view form = proxied_form(command);
+    if (form == "SEEN" || form == "END") continue;  // they have no reply
+    const bool has_number = form != "SESSION" && form != "OUTCOME";
+    awaited_.push_back(has_number ? Command() : command);
+    if (!has_number) continue;
+    ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()});
   }
   Node& node = *nodes_[target_];
   const std::uint64_t delay_us = random_.between(node.client_delay_low_us, node.client_delay_high_us);
@@ -126,7 +148,36 @@ void Proxy::note_replies(std::string_view bytes) {
     if (read.outcome == resp::ReplyRead::Outcome::kIncomplete || read.reply.text == replica::kDismissed) return;
     replies_.erase(0, read.consumed);
     if (read.reply.type == resp::Reply::Type::kPush && read.reply.elements.at(0).text == replica::kProxyNote) continue;
-    ledger_.answered(target_ + 1, number_, ++answered_, schedule_.now_us(), read.reply);
+    ensure(!awaited_.empty(), "a reply has a request");
+    const Command unnumbered = std::move(awaited_.front());
+    awaited_.pop_front();
+    if (unnumbered.empty()) {
+      ledger_.answered(target_ + 1, number_, ++answered_, schedule_.now_us(), read.reply);
+    } else if (proxied_form(unnumbered) == "SESSION") {
+      session_ = {target_ + 1, number_};
+    } else if (read.reply.type == resp::Reply::Type::kArray) {
+      note_outcome(std::stoull(unnumbered.back()), read.reply);
+    }
+  }
+}
+
+// Records the outcome as the replies of the earlier connection. The replay then checks that each stored reply is the
+// right one, and that no other request has run.
+void Proxy::note_outcome(std::uint64_t confirmed, const resp::Reply& outcome) {
+  for (std::size_t i = 0; Record* const record = ledger_.find(session_.node, session_.number, confirmed + 1 + i); ++i) {
+    Operation& operation = record->operation;
+    const std::string_view stored = i < outcome.elements.size() ? std::string_view(outcome.elements[i].text) : "";
+    if (stored.empty()) {
+      if (operation.fate == Fate::kDone) continue;
+      operation.fate = Fate::kRefused;
+      operation.reply = reply::error("by the next leader that it has not run");
+      continue;
+    }
+    const resp::Reply reply = resp::read_reply(stored).reply;
+    if (operation.fate == Fate::kDone && operation.reply == reply) continue;
+    ledger_.answered(session_.node, session_.number, confirmed + 1 + i, schedule_.now_us(), reply);
+    // No reply of one group waits for another shard, so the replay must report this error as a wrong reply.
+    if (reply.text == replica::kUndeliveredError) operation.fate = Fate::kDone;
   }
 }
 

@@ -5,6 +5,7 @@
 #include "resp/number.h"
 #include "server/commands/command.h"
 #include "server/commands/command_command.h"
+#include "server/replica/state/session_marks.h"
 
 namespace redraft::sim {
 namespace {
@@ -22,6 +23,13 @@ bool is(const Command& command, std::string_view name) {
 
 bool ends_watch(const Command& command) {
   return is(command, "EXEC") || command == Command{"DISCARD"};
+}
+
+// A proxy's session logs such a read if a write follows it.
+bool is_simple_read(const Command& command) {
+  const commands::Command* const found =
+      commands::find_command(std::vector<std::string_view>(command.begin(), command.end()));
+  return found != nullptr && found->is(commands::kReadonly) && commands::is_simple(*found);
 }
 
 // EVALSHA's EVAL.
@@ -107,9 +115,10 @@ bool Replay::is_left_out(replica::CommandPlace place, const replica::CommandHead
   return true;
 }
 
-Verdict Replay::entry(std::uint64_t index, raft::EntryType type, std::string_view payload) {
+Verdict Replay::entry(std::uint64_t index, raft::EntryType type, std::string_view payload, raft::Term term) {
   if (undecided_) return std::nullopt;
   index_ = index;
+  term_ = term.value;
   if (type != raft::EntryType::kConfiguration) {
     const Result<replica::Payload> read = replica::read_payload(payload);
     if (!read) return "entry " + std::to_string(index) + " has no payload";
@@ -118,6 +127,7 @@ Verdict Replay::entry(std::uint64_t index, raft::EntryType type, std::string_vie
     if (type == raft::EntryType::kTermStart) {
       waiters_.clear();
       fragments_.clear();
+      closed_sessions_.clear();
     }
     reference_.begin_entry(index, clock_ms_, read->header.feature_level);
     replica::CommandReader reader(read->commands);
@@ -185,7 +195,9 @@ Verdict Replay::run_unlogged_script(const Read& read) {
 // ---- Writes
 
 Verdict Replay::apply(replica::CommandHeader& header, Arguments& arguments, std::uint64_t node) {
+  if (is_in_ended_session(header)) return std::nullopt;
   const replica::Once once = replica::take_id(header, arguments);
+  if (header.id == CommandId::kProxySession) end_session(header.connection, arguments);
   if (header.id == CommandId::kUnblockWaiter) return unblock(arguments);
   if (header.id == CommandId::kSetSetting && arguments[1] == store::Store::kWallOffset) {
     reference_.set_wall_offset(arguments[2]);
@@ -210,6 +222,21 @@ Verdict Replay::apply(replica::CommandHeader& header, Arguments& arguments, std:
   return execute(node, header.connection, header.number);
 }
 
+bool Replay::is_in_ended_session(replica::CommandHeader& header) const {
+  const replica::SessionMark mark = replica::take_mark(header);
+  return mark.term != 0 && (mark.term != term_ || closed_sessions_.contains(header.connection));
+}
+
+void Replay::end_session(std::uint64_t connection, const Arguments& arguments) {
+  if (arguments[0] == replica::session_change::kReplies || number(arguments[1]) != term_) return;
+  std::erase_if(waiters_, [connection](const Waiter& one) { return one.connection == connection; });
+  if (arguments[0] == replica::session_change::kClose) {
+    closed_sessions_.insert(connection);
+  } else {
+    closed_sessions_.erase(connection);
+  }
+}
+
 // INCR alone, and by the rule for ids: what was answered once is answered so again.
 Verdict Replay::execute_once(Record& record, std::string_view text) {
   const std::string id(text);
@@ -230,12 +257,15 @@ Verdict Replay::execute_once(Record& record, std::string_view text) {
 
 Verdict Replay::apply_fragment(const replica::CommandHeader& header, const Arguments& arguments, std::uint64_t node) {
   const std::tuple key(node, header.connection, header.number);
-  const std::uint64_t arrived = fragments_[key];
-  const bool whole = header.details[1] == arrived;
-  fragments_[key] = whole ? arrived + arguments[2].size() : 0;
+  std::string& arrived = fragments_[key];
+  const bool whole = header.details[1] == arrived.size();
+  whole ? arrived.append(arguments[2]) : arrived.erase();
   if (arguments[1] != "1") return std::nullopt;
+  replica::CommandHeader joined;
+  Arguments ignored;
+  const bool is_refused = replica::CommandReader(arrived).next(joined, ignored) && is_in_ended_session(joined);
   fragments_.erase(key);
-  return whole ? execute(node, header.connection, header.number) : std::nullopt;
+  return whole && !is_refused ? execute(node, header.connection, header.number) : std::nullopt;
 }
 
 Verdict Replay::execute(std::uint64_t node, std::uint64_t connection_number, std::uint64_t place) {
@@ -250,6 +280,7 @@ Verdict Replay::execute(std::uint64_t node, std::uint64_t connection_number, std
     return std::nullopt;
   }
   if (Reference::judges(command)) {
+    if (is_simple_read(command)) return settle(*record, reference_.read(command, clock_ms_));
     return settle(*record, reference_.apply(command, {node, connection_number, place}, seed_));
   }
   const bool told = record->operation.fate == Fate::kDone;

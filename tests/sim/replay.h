@@ -34,7 +34,8 @@ class Replay {
   // Before `entry`, for all committed entries: a later one may decide that a command is skipped.
   void look_ahead(raft::EntryType type, const SharedBytes& payload);
   // The committed entries, from index 1 on without a gap. All return what is broken, or nothing.
-  [[nodiscard]] Verdict entry(std::uint64_t index, raft::EntryType type, std::string_view payload);
+  [[nodiscard]] Verdict entry(std::uint64_t index, raft::EntryType type, std::string_view payload,
+                              raft::Term term = raft::Term{1});
   // After the last.
   [[nodiscard]] Verdict finish();
 
@@ -64,6 +65,9 @@ class Replay {
   [[nodiscard]] bool is_left_out(replica::CommandPlace place, const replica::CommandHeader& header,
                                  const Arguments& arguments);
   [[nodiscard]] Verdict apply(replica::CommandHeader& header, Arguments& arguments, std::uint64_t node);
+  // Removes the mark of a proxy's session. Returns true if that session has ended, so that the command must not run.
+  [[nodiscard]] bool is_in_ended_session(replica::CommandHeader& header) const;
+  void end_session(std::uint64_t connection, const Arguments& arguments);
   [[nodiscard]] Verdict execute_once(Record& record, std::string_view id);
   [[nodiscard]] bool is_answered_by_id(const Command& previous, const resp::Reply& reply) const;
   [[nodiscard]] Verdict apply_fragment(const replica::CommandHeader& header, const Arguments& arguments,
@@ -86,12 +90,14 @@ class Replay {
   std::map<std::string, std::string> tried_;  // scripts that were sent, by their digests
   std::size_t next_read_ = 0;
   std::deque<Waiter> waiters_;
-  std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>, std::uint64_t> fragments_;  // bytes that arrived
+  std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint64_t>, std::string> fragments_;    // bytes that arrived
   store::IdempotencyTable answers_;                                                             // of INCR with an id
   std::map<std::string, resp::Reply> answered_;                                                 // by id
   std::map<replica::CommandPlace, bool> skips_;           // whether an operator has decided it
   std::map<replica::CommandPlace, std::string> skipped_;  // the queued commands of each skipped transaction
   std::set<std::string, std::less<>> refused_;
+  std::set<std::uint64_t> closed_sessions_;  // the connections of the present term whose sessions are closed
+  std::uint64_t term_ = 0;
   std::uint64_t index_ = 0;
   std::uint64_t clock_ms_ = 0;
   std::uint64_t latest_begin_us_ = 0;  // of all operations so far

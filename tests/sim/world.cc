@@ -109,6 +109,7 @@ replica::Settings World::settings_of(std::uint64_t node) const {
   values.election_timeout_ms = plan_.election_timeout_ms;
   values.heartbeat_interval_ms = plan_.heartbeat_ms;
   values.client_memory_max = plan_.client_memory;
+  values.feature_level_max = plan_.feature_level_max;
   if (plan_.memory_ms != 0) values.audit_interval_s = 1;
   if (plan_.leases) values.read_mode = replica::ReadMode::kLease;
   return settings;
@@ -447,7 +448,7 @@ void World::check_order() {
       break_off("nobody ever showed the committed entry " + std::to_string(index));
       return;
     }
-    if (Verdict broken = replay.entry(index, entry.type, entry.payload.view())) {
+    if (Verdict broken = replay.entry(index, entry.type, entry.payload.view(), entry.term)) {
       break_off(*broken);
       return;
     }

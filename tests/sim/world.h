@@ -114,6 +114,8 @@ struct Plan {
   bool proxied = false;         // all but the first come through a proxy port
   std::uint64_t readers = 0;    // so many clients only read, and stay where they are
 
+  std::uint32_t feature_level_max = 0;  // 0: the newest level
+
   // Milliseconds between two faults of a kind, on average; 0: none.
   std::uint64_t kill_ms = 0;
   std::uint64_t power_ms = 0;

@@ -14,7 +14,9 @@ constexpr std::uint64_t kGoalLimit_us = 60'000'000;
 
 bool is_ready(const Shard& shard) {
   Node* leader = shard.leader();
-  return leader != nullptr && leader->replica().store()->feature_level() == commands::kNewestLevel;
+  if (leader == nullptr) return false;
+  const std::uint32_t level_max = leader->settings().values().feature_level_max;
+  return leader->replica().store()->feature_level() == (level_max != 0 ? level_max : commands::kNewestLevel);
 }
 
 }  // namespace

@@ -84,6 +84,7 @@ void draw_interleaving(Random& random, ShardPlan& plan) {
 void draw_proxies_and_lasting_cuts(Random& random, ShardPlan& plan) {
   if (random.chance(1, 2)) plan.proxied_clients = random.between(1, plan.clients);
   if (random.chance(1, 5)) plan.fault_ms[FaultKind::kLastingCut] = random.skewed(500, 2'000);
+  plan.retries_writes = plan.proxied_clients == 0 || !random.chance(1, 6);
 }
 
 // Returns null if the seed is a mixed run.
@@ -157,6 +158,8 @@ std::string ShardPlan::describe() const {
   say("removal", removes_shard ? 1 : 0);
   say("clients", clients);
   say("proxied", proxied_clients);
+  say("no retries", retries_writes ? 0 : 1);
+  say("level", feature_level_max);
   say("follower reads", follower_reads ? 1 : 0);
   say("cold bytes", cold_bytes);
   for (const auto& [kind, mean_ms] : fault_ms) say(kFaultNames[static_cast<std::size_t>(kind)], mean_ms);

@@ -59,6 +59,8 @@ struct ShardPlan {
   std::uint64_t tail_entries = 10'000;
   std::uint64_t migration_rate = 0;
   bool leases = false;
+  bool retries_writes = true;
+  std::uint32_t feature_level_max = 0;  // 0: the newest level
   std::string keyspace_events;
   // Each shard's first node is its preferred leader, and has such a long election timeout that it goes on leading for
   // seconds after the others have replaced it.

@@ -32,16 +32,17 @@ class ProxyPort::Link final : private ProxySockets::Owner {
         port_(port),
         client_(client),
         shard_(shard),
+        life_(port.life_),
         leaderless_ms_(port.now_ms()) {
     proxied.set_time(port_.now_ms());
     dial(shard_ == proxy::kOwnShard && port_.leader_ ? port_.leader_->address : "");
   }
-  ~Link() override { disconnect(); }
+  ~Link() override { leave(); }
 
   void follow_leader() {
     if (std::exchange(ended_, false) && !proxied.wants_another()) proxied.closed();
     if (proxied.open()) redirects_ = 0;
-    if (proxied.over()) disconnect();
+    if (proxied.over()) leave();
     if (!proxied.wants_another() || !connected_) return;
     disconnect();
     if (const auto& proof = proxied.handshake().proof(); proof && !proof->mismatch().empty()) return;
@@ -104,6 +105,15 @@ class ProxyPort::Link final : private ProxySockets::Owner {
     connected_ = ended_ = false;
   }
 
+  // Ends the session too, unless the port's process has died.
+  void leave() {
+    if (connected_ && !ended_ && life_ == port_.life_ && proxied.to_leader().empty()) {
+      proxied.end_session();
+      write();
+    }
+    disconnect();
+  }
+
   void abandon_replaced_leader() {
     const auto known = known_leader();
     const bool replaced = known && known->term > proxied.term() && node_of(known->address) != target_;
@@ -126,6 +136,7 @@ class ProxyPort::Link final : private ProxySockets::Owner {
     }
     connected_ = true;
     note_activity();
+    proxied.set_retries_writes(*port_.node_.settings().find("proxy-retry-writes") == "yes");
     proxied.connected(std::move(proof));
   }
 
@@ -143,6 +154,7 @@ class ProxyPort::Link final : private ProxySockets::Owner {
   ProxyPort& port_;
   const std::uint64_t client_;
   const proxy::ShardId shard_;
+  const std::uint64_t life_;
   Node* target_ = nullptr;
   std::uint64_t socket_ = 0;
   bool connected_ = false;
@@ -243,7 +255,7 @@ void ProxyPort::client_sends(std::uint64_t number, std::string bytes) {
 }
 
 void ProxyPort::client_closes(std::uint64_t number) {
-  clients_.erase(number);
+  if (follow_process()) clients_.erase(number);
 }
 
 bool ProxyPort::follow_process() {

@@ -9,6 +9,12 @@ void with_followers(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
 }
 
+// Below feature level 4, a proxy port gives writes ids instead of using sessions.
+void with_write_ids(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  plan.feature_level_max = 3;
+}
+
 void with_late_group(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
   plan.first_shards = plan.shards - 1;
@@ -65,6 +71,9 @@ std::span<const Scenario> scenarios() {
       {"stuck-key", 3, play_stuck_key, {kScanWaitsForStuckLock}},
       {"cut-leaders", 2, play_cut_leaders, {kNoRelayBetweenLeaders}, with_followers},
       {"stale-copy", 2, play_stale_copy, {}, with_followers},
+      {"failover", 1, play_failover, {kReplyDroppedUnconfirmed, kReadResentAfterWrite}, with_followers},
+      {"sharded-failover", 2, play_failover, {}, with_followers},
+      {"failover-with-ids", 2, play_failover, {}, with_write_ids},
   };
   return all;
 }

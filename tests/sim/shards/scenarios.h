@@ -45,6 +45,9 @@ void play_poisoned_transaction(Stage& stage);
 void play_full_participant(Stage& stage);
 void play_deep_reply(Stage& stage);
 
+// scenarios_failover.cc
+void play_failover(Stage& stage);
+
 // scenarios_outage.cc
 void play_shard_down(Stage& stage);
 void play_stuck_definition(Stage& stage);
