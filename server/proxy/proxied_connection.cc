@@ -281,7 +281,8 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
   if (!is_redirect(reply)) {
     const bool is_final =
         settled_ == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
-    return (request.has_id || (request.recorded && session_.active())) && reply.starts_with("-INDOUBT ") && !is_final;
+    const bool may_resend = request.has_id || (session_.active() && (request.recorded || request.only_reads()));
+    return may_resend && reply.starts_with("-INDOUBT ") && !is_final;
   }
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
 }

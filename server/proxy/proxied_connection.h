@@ -12,6 +12,7 @@
 
 #include "resp/parser.h"
 #include "resp/reply_scanner.h"
+#include "server/commands/scripts.h"
 #include "server/proxy/connection_state.h"
 #include "server/proxy/handshake.h"
 #include "server/proxy/reply_matcher.h"
@@ -204,6 +205,11 @@ class ProxiedConnection {
     bool recorded = false;             // the session tells whether the request has run
     bool in_doubt = true;              // without a reply, it is unknown whether the request has changed something
     std::string reply = {};            // the reply, buffered because an earlier request was refused
+
+    // A read of several shards may go through the log, and can then get INDOUBT. A script can return any error itself.
+    [[nodiscard]] bool only_reads() const {
+      return !in_doubt && !queued && !recorded && !commands::is_script_call(*command);
+    }
   };
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {

@@ -37,10 +37,11 @@ void ProxiedConnection::hang_up() {
 void ProxiedConnection::settle(Request& request, std::string_view reply) {
   if (refuses(request, reply)) {
     note_leader(reply);
-    request.in_doubt = reply.starts_with("-INDOUBT ");
+    const bool doubted = reply.starts_with("-INDOUBT ");
+    request.in_doubt = doubted && !request.only_reads();
     request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;
     if (request.outcome == Outcome::kMayHaveRun) request.reply = reply;
-    if (request.in_doubt && settled_ == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
+    if (doubted && settled_ == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
       oldest_.doubted_ms = now_ms_;
     }
   } else {

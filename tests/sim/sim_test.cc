@@ -83,5 +83,16 @@ TEST(Simulation, SlotsOfSeveralPiecesMove) {
   }
 }
 
+// A deposed leader answered a read-only transaction across shards with INDOUBT, and the proxy passed that error on.
+TEST(Simulation, ProxyResendsAReadThatGetsInDoubt) {
+  RunOptions options;
+  options.shards = {2, 2};
+  options.scenario = "sharded-failover";
+  options.first = 309;
+  options.seeds = 1;
+  const RunSummary summary = run_seeds(options);
+  EXPECT_TRUE(summary.failures.empty()) << summary.describe();
+}
+
 }  // namespace
 }  // namespace redraft::sim
