@@ -56,7 +56,7 @@ class Ring {
   // Where the next element will lie, if there is room for it.
   [[nodiscard]] const T* next_slot() const { return size_ < slots_.size() ? &(*this)[size_] : nullptr; }
 
-  T& push_back(T element) {
+  [[gnu::always_inline]] T& push_back(T element) {
     if (size_ == slots_.size()) grow();
     return (*this)[size_++] = std::move(element);
   }
@@ -78,7 +78,7 @@ class Ring {
   }
 
  private:
-  void grow() {
+  [[gnu::noinline]] void grow() {
     std::vector<T> larger(std::max<std::size_t>(16, slots_.size() * 2));
     for (std::size_t i = 0; i < size_; ++i) larger[i] = std::move((*this)[i]);
     slots_ = std::move(larger);

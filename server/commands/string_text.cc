@@ -45,7 +45,7 @@ void StringText::answer(Context& context) {
 }
 
 // A long string is gathered in the reply itself, breathing: to copy it once more would take as long, in one go.
-void StringText::answer_range(Context& context, std::size_t first, std::size_t count) {
+[[gnu::noinline]] void StringText::answer_range(Context& context, std::size_t first, std::size_t count) {
   if (key_->is_integer() || key_->is_inline()) return context.reply.bulk(view().substr(first, count));
   reserve_reply(context, count + 32);
   std::string& reply = context.reply.out();

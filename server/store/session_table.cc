@@ -11,27 +11,32 @@ const SessionTable::Session* SessionTable::find(const Key& key) const {
   return found == sessions_.end() ? nullptr : &found->second;
 }
 
-SessionTable::Session* SessionTable::open(const Key& key, std::uint64_t confirmed) {
-  if (recent_ == nullptr || recent_->first != key) {
-    auto found = sessions_.find(key);
-    if (found == sessions_.end() && expired_.contains(key)) return nullptr;
-    if (found == sessions_.end()) found = sessions_.try_emplace(key).first;
-    recent_ = &*found;
-  }
-  Session& session = recent_->second;
-  if (session.closed_ms != 0) return nullptr;
-  for (; !session.replies.empty() && session.replies.front().number <= confirmed; session.replies.pop_front()) {
-    session.bytes -= session.replies.front().text.size();
-    reply_bytes_ -= session.replies.front().text.size();
-  }
-  return &session;
+SessionTable::Session* SessionTable::look_up(const Key& key, std::uint64_t confirmed) {
+  auto found = sessions_.find(key);
+  if (found == sessions_.end() && expired_.contains(key)) return nullptr;
+  if (found == sessions_.end()) found = sessions_.try_emplace(key).first;
+  recent_ = &*found;
+  if (found->second.closed_ms != 0) return nullptr;
+  confirm(found->second, confirmed);
+  return &found->second;
 }
 
-void SessionTable::add(Session& session, std::uint64_t number, std::string_view reply) {
-  session.replies.push_back({number, std::string(reply)});
-  session.last = number;
-  session.bytes += reply.size();
-  reply_bytes_ += reply.size();
+void SessionTable::confirm(Session& session, std::uint64_t confirmed) {
+  while (!session.replies.empty() && session.replies.front().first <= confirmed) {
+    Reply& oldest = session.replies.front();
+    const std::size_t bytes = (std::min(oldest.number, confirmed) - oldest.first + 1) * oldest.text.size();
+    session.bytes -= bytes;
+    reply_bytes_ -= bytes;
+    if (oldest.number <= confirmed) {
+      session.replies.pop_front();
+    } else {
+      oldest.first = confirmed + 1;
+    }
+  }
+}
+
+void SessionTable::append(Session& session, std::uint64_t number, std::string_view reply) {
+  session.replies.push_back({number, number, std::string(reply)});
 }
 
 void SessionTable::complete(const Request& request, std::string_view reply) {
@@ -120,9 +125,14 @@ std::string SessionTable::encode(bool with_replies) const {
     to.number(connection).number(one.term).number(one.number).flag(one.resp3);
   for (const auto& [key, session] : sessions_) {
     to.number(key.term).number(key.connection).number(session.last).number(session.token);
-    to.number(session.commit_token).number(session.closed_ms).number(session.replies.size());
-    for (const Reply& reply : session.replies)
-      to.number(reply.number).bytes(with_replies ? std::string_view(reply.text) : "");
+    // Each reply is written by itself, because their grouping depends on texts that may differ between nodes.
+    std::uint64_t count = 0;
+    for (const Reply& reply : session.replies) count += reply.number - reply.first + 1;
+    to.number(session.commit_token).number(session.closed_ms).number(count);
+    for (const Reply& reply : session.replies) {
+      const std::string_view text = with_replies ? std::string_view(reply.text) : "";
+      for (std::uint64_t i = 0; i <= reply.number - reply.first; ++i) to.number(reply.first + i).bytes(text);
+    }
   }
   return to.take();
 }

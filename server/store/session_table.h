@@ -30,7 +30,9 @@ class SessionTable {
     friend bool operator==(const Request&, const Request&) = default;
     void fields(auto& codec) { codec(session.term, session.connection, number); }
   };
+  // The reply to the requests from `first` to `number`. Consecutive requests often have the same, such as +OK.
   struct Reply {
+    std::uint64_t first = 0;
     std::uint64_t number = 0;
     std::string text;  // empty until the other shards of a cross-shard command have sent theirs
   };
@@ -56,9 +58,25 @@ class SessionTable {
   [[nodiscard]] std::size_t reply_bytes() const { return reply_bytes_; }
 
   // Returns the session, which is created if it is new, or null if it is closed. Drops its replies up to `confirmed`.
-  [[nodiscard]] Session* open(const Key& key, std::uint64_t confirmed);
+  [[nodiscard]] [[gnu::always_inline]] Session* open(const Key& key, std::uint64_t confirmed) {
+    if (recent_ == nullptr || recent_->first != key) return look_up(key, confirmed);
+    Session& session = recent_->second;
+    if (session.closed_ms != 0) return nullptr;
+    if (!session.replies.empty() && session.replies.front().first <= confirmed) confirm(session, confirmed);
+    return &session;
+  }
   // Stores the reply to the newest request of an open session.
-  void add(Session& session, std::uint64_t number, std::string_view reply);
+  [[gnu::always_inline]] void add(Session& session, std::uint64_t number, std::string_view reply) {
+    Reply* const newest = session.replies.empty() ? nullptr : &session.replies.back();
+    if (newest != nullptr && newest->number + 1 == number && !reply.empty() && newest->text == reply) {
+      newest->number = number;
+    } else {
+      append(session, number, reply);
+    }
+    session.last = number;
+    session.bytes += reply.size();
+    reply_bytes_ += reply.size();
+  }
   // Fills in a reply that was added empty, unless it has been confirmed.
   void complete(const Request& request, std::string_view reply);
 
@@ -92,6 +110,9 @@ class SessionTable {
 
  private:
   using Sessions = std::map<Key, Session>;
+  [[nodiscard]] Session* look_up(const Key& key, std::uint64_t confirmed);
+  void confirm(Session& session, std::uint64_t confirmed);
+  static void append(Session& session, std::uint64_t number, std::string_view reply);
   void erase(Sessions::iterator session);
 
   Sessions sessions_;

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <utility>
 
 #include "base/little_endian.h"
 #include "base/prefetch.h"
@@ -54,7 +54,7 @@ class TrieApproach {
     prefetch(second_);
   }
   // False: all that `find` will read is on its way.
-  [[nodiscard]] bool step() {
+  [[nodiscard]] [[gnu::always_inline]] bool step() {
     if (node_ != nullptr) {
       const TrieNode node = *node_;
       if (is_inner(node)) {
@@ -108,10 +108,11 @@ inline void take_steps(std::span<TrieApproach> searches) {
   std::size_t left = 0;
   for (TrieApproach& search : searches) under_way[left++] = &search;
   while (left > 0) {
-    const auto begin = under_way.begin();
-    std::for_each(begin, begin + left, [](const TrieApproach* search) { search->ask(); });
-    const auto end = std::remove_if(begin, begin + left, [](TrieApproach* search) { return !search->step(); });
-    left = static_cast<std::size_t>(end - begin);
+    const std::span<TrieApproach*> round(under_way.data(), std::exchange(left, 0));
+    for (const TrieApproach* const search : round) search->ask();
+    for (TrieApproach* const search : round) {
+      if (search->step()) under_way[left++] = search;
+    }
   }
 }
 

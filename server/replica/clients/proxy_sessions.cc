@@ -205,12 +205,12 @@ void ProxySessions::write_replies(Session& session, const SessionTable::Session&
   auto stored = std::ranges::upper_bound(record.replies, confirmed, {}, &SessionTable::Reply::number);
   reply.array(record.last - confirmed);
   for (std::uint64_t number = confirmed + 1; number <= record.last; ++number) {
-    if (stored == record.replies.end() || stored->number != number) {
+    if (stored == record.replies.end() || stored->first > number) {
       reply.bulk("");
       continue;
     }
     reply.bulk(stored->text.empty() || (number == record.last && last_is_undelivered) ? undelivered : stored->text);
-    ++stored;
+    if (stored->number == number) ++stored;
   }
   session.writes.last_token = record.token;
   session.writes.last_index = state_.applied().value;

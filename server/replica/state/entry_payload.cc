@@ -187,6 +187,10 @@ bool CommandReader::next(CommandHeader& header, std::vector<std::string_view>& a
     header.db = header.user = 0;
     header.details = {};
     rest.remove_prefix(kPlainSize);
+  } else if (rest.size() >= kPlainSize && load_little<std::uint16_t>(rest.data()) == 0) {  // usually a session's mark
+    header.db = header.user = 0;
+    rest.remove_prefix(sizeof(std::uint16_t));
+    if (!take_wide_varint(rest, header.details[0]) || !take_size(rest, header.details[1])) return false;
   } else {
     std::string_view fields = rest;
     if (!take_rare_fields(fields, header)) return false;

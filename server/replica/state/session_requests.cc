@@ -22,6 +22,19 @@ std::uint64_t logged_number(std::string_view word) {
   return *number;
 }
 
+[[gnu::noinline]] void refuse_ended_session(resp::Writer& reply, Ran& ran) {
+  ran.refused = true;
+  reply.raw(kNodeSpeaks);
+  reply.error("CLUSTERDOWN The session has ended");
+}
+
+[[gnu::noinline]] void add_replies(SessionTable& table, SessionTable::Session& session,
+                                   std::span<const std::string_view> arguments) {
+  for (std::size_t i = 1; i + 1 < arguments.size(); i += 2) {
+    table.add(session, logged_number(arguments[i]), arguments[i + 1]);
+  }
+}
+
 }  // namespace
 
 // A session takes commands only in its own term and while it is open. After that its proxy may have asked what has run,
@@ -32,17 +45,8 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   const std::uint64_t confirmed = planted::is(planted::Bug::kReplyDroppedUnconfirmed) ? request.number : mark.confirmed;
   SessionTable::Session* const session =
       mark.term == applied_term_.value ? table.open(request.session, confirmed) : nullptr;
-  if (session == nullptr) {
-    ran.refused = true;
-    reply.raw(kNodeSpeaks);
-    return reply.error("CLUSTERDOWN The session has ended");
-  }
-  if (command.header.id == commands::CommandId::kProxySession) {
-    for (std::size_t i = 1; i + 1 < command.arguments.size(); i += 2) {
-      table.add(*session, logged_number(command.arguments[i]), command.arguments[i + 1]);
-    }
-    return;
-  }
+  if (session == nullptr) return refuse_ended_session(reply, ran);
+  if (command.header.id == commands::CommandId::kProxySession) return add_replies(table, *session, command.arguments);
   // The writer of a client on this node has the mark's protocol already.
   reply.set_protocol(mark.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
   const std::size_t begin = reply.out().size();
@@ -54,7 +58,7 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   if (ran.is_read) static_cast<void>(store_->end_read());
   if (ran.waits) return table.block(request, mark.resp3);
   if (ran.is_misplaced) return;
-  const std::string_view text = std::string_view(reply.out()).substr(begin);
+  const std::string_view text(reply.out().data() + begin, reply.out().size() - begin);
   table.add(*session, request.number, mark.reply_is_local && !ran.refused ? SessionTable::kReplyLost : text);
   if (ran.is_read || ran.refused) return;
   session->token = ran.earlier_index != 0 ? ran.earlier_index : token();

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "base/varint.h"
 #include "server/commands/scripts.h"
 #include "server/commands/streams.h"
 #include "server/replica/clients/writes/request_encoding.h"
@@ -101,14 +102,18 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     header.id = CommandId::kShardCommit;
     arguments = commit;
   }
-  if (in_session) proxy_sessions_.mark(session, header);
+  if (in_session) {
+    size -= varint_size(header.details[0]);
+    proxy_sessions_.mark(session, header);
+    size += varint_size(header.details[0]);
+  }
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty()) {
     arguments = append_id(session, pending, arguments, with_id);
     mark_id(header, session.writer().resp3());
     idempotency_.proposed(session.idempotency_key.id());
   }
-  if (in_session || pending.has_id || !commit.empty()) size = encoded_size(header, arguments);
+  if (pending.has_id || !commit.empty()) size = encoded_size(header, arguments);
   pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
                      (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
