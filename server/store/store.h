@@ -25,6 +25,7 @@
 #include "server/store/key_observer.h"
 #include "server/store/list.h"
 #include "server/store/long_string.h"
+#include "server/store/observers.h"
 #include "server/store/record_splitter.h"
 #include "server/store/scripts.h"
 #include "server/store/session_table.h"
@@ -41,24 +42,6 @@ namespace redraft::store {
 struct Options {
   std::uint32_t databases = 16;
   std::uint64_t hash_seed = 0;  // per cluster: replicated, in the snapshot, the same on every node
-};
-
-// Is told at once what happens to keys, on this node only. It must not touch the store.
-class Observer {
- public:
-  virtual ~Observer() = default;
-  virtual void key_changed(std::uint32_t db, std::string_view name) = 0;
-  virtual void database_changed(std::uint32_t db) = 0;
-  virtual void key_missed(std::uint32_t db, std::string_view name) = 0;  // by a read
-};
-
-// Is told of every key that may change, including the changes that WATCH does not see. It must not touch the store.
-class MutationObserver {
- public:
-  virtual ~MutationObserver() = default;
-  // `touched` is false if the key expired, or was only looked up for a change.
-  virtual void key_mutated(std::uint32_t db, std::string_view name, bool touched) = 0;
-  virtual void database_mutated() = 0;
 };
 
 struct DatabaseCounts {
