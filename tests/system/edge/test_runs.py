@@ -75,8 +75,8 @@ class Runs(unittest.TestCase):
         self.compare(self.single_nodes(), prepare=[USER], login=("AUTH", "app", "any"))
 
     def test_at_maxmemory(self):
-        fill = [("CONFIG", "SET", "maxmemory", 0), ("SET", "string:0", "x" * 3_000_000), ("SET", "big", "x" * 3_000_000),
-                ("RPUSH", "list:0", *range(100)), ("CONFIG", "SET", "maxmemory", "1mb")]
+        fill = [("CONFIG", "SET", "maxmemory", 0), ("SET", "big", "x" * 3_000_000), ("RPUSH", "list:0", *range(100)),
+                ("CONFIG", "SET", "maxmemory", "1mb")]
         self.compare(self.single_nodes(), prepare=fill)
 
     def test_the_proxy_port(self):
