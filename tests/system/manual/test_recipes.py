@@ -26,6 +26,7 @@ NOT_RUN = {
     "README.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports",
         "./runtests": "runs this test",
+        "crash 6:": "sample output",
         "redis-cli -c": "names a client",
     },
     "backup.md": {
