@@ -110,7 +110,7 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   return found;
 }
 
-void Store::prefetch(std::span<const KeyName> names) const {
+[[gnu::flatten]] void Store::prefetch(std::span<const KeyName> names) const {
   names = names.first(std::min(names.size(), kPrefetchMax));
   std::array<TrieApproach, kPrefetchMax> searches;
   for (std::size_t i = 0; i < names.size(); ++i) {

@@ -171,7 +171,7 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
       break;
     }
     host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), context.clock_ms});
-    const std::string_view reply = session.output_from(begin);
+    const std::string_view reply(session.output().data() + begin, session.output().size() - begin);
     if (session.pending.size() > 1 &&
         output_.may_stay_untimed(session, *head.command, arguments, reply, session.pending[1], untimed)) {
       untimed_command = head.command;

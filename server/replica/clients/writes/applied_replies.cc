@@ -116,7 +116,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
 [[gnu::always_inline]] inline void AppliedReplies::record_execution(Session& session, const Command& sent_as,
                                                                     const Applied& command, const Ran& ran) {
   const bool is_as_sent = command.header.id == sent_as.id;
-  const std::string_view reply = session.output_from(serving_.begin);
+  const std::string_view reply(session.output().data() + serving_.begin, session.output().size() - serving_.begin);
   const bool continues = !serving_.writers.empty() && serving_.writers.front() == session.id() &&
                          session.pending.size() > 1 && session.pending[1].kind == Pending::Kind::kWrite;
   if (continues && is_as_sent &&
