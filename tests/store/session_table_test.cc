@@ -58,14 +58,14 @@ TEST(SessionTable, ExpiredSessionsAreNeverTakenForUnusedOnes) {
 
 // Applies one random change, which depends only on the table and on `random`.
 void change_sessions(SessionTable& table, Random& random, std::uint64_t term, std::uint64_t step) {
-  const SessionKey key{term, 1 + random.below(3)};
+  const SessionKey key{term, 1 + random.below(std::uint64_t{3})};
   const std::uint64_t now_ms = 1 + step * 500;
   table.expire(now_ms);
-  const std::uint64_t choice = random.below(20);
+  const std::uint64_t choice = random.below(std::uint64_t{20});
   if (choice == 0) return table.close(key, now_ms);
-  if (choice == 1) return table.end({term - random.below(2), key.connection});
+  if (choice == 1) return table.end({term - random.below(std::uint64_t{2}), key.connection});
   SessionTable::Session* const session = table.open(key, step - random.below(step + 1));
-  if (session != nullptr) table.add(*session, step + 1, std::string(1 + random.below(2), 'r'));
+  if (session != nullptr) table.add(*session, step + 1, std::string(1 + random.below(std::uint64_t{2}), 'r'));
 }
 
 TEST(SessionTable, ATableFromASnapshotContinuesLikeTheOriginal) {
