@@ -31,9 +31,11 @@ TEST_F(LinkProofTest, ARequestIsSentOnlyAfterTheNodeHasSignedThisConnection) {
   const std::string accepted = "+CHALLENGE x\r\n+7 1 1 0 1 <node x n-1 1:c:own 2:c:other>\r\n";
   connect(4);
   proxied_->from_leader(accepted);
+  proxied_->from_leader("+SESSION 7 1 1 0\r\n");
   EXPECT_TRUE(has_sent_request());
   connect(4);
   proxied_->from_leader(accepted);
+  EXPECT_EQ(proxied_->to_leader().find("SESSION"), std::string::npos);
   EXPECT_FALSE(has_sent_request());
   EXPECT_TRUE(found_mismatch());
 }

@@ -60,8 +60,8 @@ TEST_F(DeadlineTest, APauseInMidTurnDoesNotShortenATtl) {
 // Tests the checker itself: it must catch a host that delivers frames before it updates the time.
 TEST(Deadlines, TheCheckerFindsFramesDeliveredBeforeTheTimeIsUpdated) {
   RunOptions options;
-  options.first = 1;
-  options.seeds = 40;
+  options.first = 70;
+  options.seeds = 400;  // about one seed in 40 finds it
   options.jobs = 2;
   options.bug = Bug::kFramesBeforeTime;
   options.stop_at_failure = true;

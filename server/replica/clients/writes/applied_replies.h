@@ -52,7 +52,7 @@ class AppliedReplies {
     std::uint64_t ended_ns = 0;           // not 0 if the next command continues a run
     std::uint32_t untimed = 0;            // see ClientOutput::may_stay_untimed
     std::vector<std::string_view> words;  // the arguments that the client sent, if others were logged
-    std::string unread;  // buffer for replies that no client reads
+    std::string unread;                   // buffer for replies that no client reads
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
   };
 
