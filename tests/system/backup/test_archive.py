@@ -36,6 +36,7 @@ class Archive(unittest.TestCase):
             cls.moments = cls.write(cluster)
             cls.end = cluster.wait_equal()
             wait_for(lambda: archive_info(cls.archiving)["archive_behind_bytes"] == "0", "all of it in the archive", 60)
+            cls.archiving.stop()  # the cluster's teardown sends a second signal, which aborts the last pass
 
     @classmethod
     def write(cls, cluster):
