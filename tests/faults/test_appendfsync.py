@@ -38,7 +38,9 @@ class EverySecond(unittest.TestCase):
                 self.assertEqual(connection.ask("SET", f"{name}:{number}", "1"), b"OK")
 
     def test_killing_all_processes_loses_nothing(self):
-        with Cluster(options=self.OPTIONS) as cluster:
+        # With a short election timeout, a stall of the machine's disk would end the leadership during the writes.
+        options, short_timeout = self.OPTIONS[:-2], self.OPTIONS[-2:]
+        with Cluster(options=options) as cluster:
             for policy in ("everysec", "no", "always", "everysec"):
                 for node in cluster.nodes:
                     with node.connect() as connection:
@@ -48,6 +50,7 @@ class EverySecond(unittest.TestCase):
                 self.write(cluster, policy)
             for node in cluster.nodes:
                 node.kill()
+                node.command += short_timeout
             cluster.start()
             with cluster.connect() as connection:
                 self.assertEqual(connection.ask("DBSIZE"), 300)
