@@ -1,10 +1,5 @@
-"""Failures of a leader that spare the clients' node.
+"""Failures of a leader that spare the clients' node."""
 
-With REDRAFT_PLANNED=1, a planned leadership transfer replaces each failure. A test that then still fails does not fail
-because of a resent write.
-"""
-
-import os
 import signal
 import time
 
@@ -13,7 +8,6 @@ from faults.proxy import CuttableCluster
 from resp import Closed
 from shards.sharded import ask, call
 
-PLANNED = bool(os.environ.get("REDRAFT_PLANNED"))
 KILL, PAUSE, PARTITION = "kill -9", "SIGSTOP", "partition"
 PAUSE_AND_KILL = "SIGSTOP, then kill -9"  # even a slow client then has a request in flight
 
@@ -53,9 +47,7 @@ def fail_leader(cluster, group, spared, fault):
     """Makes the leader fail, and begins to bring it back once another node leads."""
     leader = other_leader(group, spared)
     others = [node for node in group if node is not leader]
-    if PLANNED:
-        transfer(group, others[0])
-    elif fault == PARTITION:
+    if fault == PARTITION:
         cluster.isolate(leader)
         leader_of(others)
         cluster.heal()
@@ -66,7 +58,7 @@ def fail_leader(cluster, group, spared, fault):
     else:
         if fault == PAUSE_AND_KILL:
             leader.signal(signal.SIGSTOP)
-            time.sleep(0.1)
+            time.sleep(0.1)  # lets more requests pile up; no assertion depends on it
         leader.kill()
         leader_of(others)
         leader.start()

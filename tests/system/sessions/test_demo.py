@@ -13,7 +13,6 @@ from pathlib import Path
 from bench import namespaces
 from cluster import ROOT, SERVER, Cluster, wait_for
 from resp import Connection
-from sessions.failures import PLANNED
 
 PORTS = (7001, 7002, 7003)
 
@@ -29,7 +28,7 @@ class Demo(unittest.TestCase):
         shutil.copy(ROOT / "quickstart", root)
         shutil.copy(SERVER, root / "build/release/redraft-server")  # quickstart knows its nodes by this path
         script = (ROOT / "packaging/demo.bash").read_text()
-        (root / "packaging/demo.bash").write_text(script.replace("kill -9 ", "kill ") if PLANNED else script)
+        (root / "packaging/demo.bash").write_text(script)
         (root / "cmake/packages.txt").touch()
         (root / "cmake/build").symlink_to(shutil.which("true"))
         cls.addClassCleanup(cls.quickstart, "stop")

@@ -4,7 +4,7 @@ import unittest
 
 from cluster import LONG_ELECTION_TIMEOUT, Proxied, wait_for
 from resp import Connection
-from sessions.failures import PLANNED, CuttableProxied, other_leader, raft_info
+from sessions.failures import CuttableProxied, other_leader, raft_info
 from shards.routing import Movable, new_id, pipeline, plain
 
 
@@ -27,7 +27,6 @@ class WriteInFlight(unittest.TestCase):
             node.kill()
         self.cluster.heal()
 
-    @unittest.skipIf(PLANNED, "it needs a crash")
     def test_it_is_resent_by_default(self):
         self.start(timeout=LONG_ELECTION_TIMEOUT)  # the failover takes longer than the proxy's usual wait
         self.crash_during_incr()
