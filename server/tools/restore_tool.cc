@@ -91,7 +91,7 @@ Status name_shard_directory(FileSystem& files, const std::string& directory) {
 Status restore_all_shards(FileSystem& files, RestoreSource& source, const RestorePlan& plan,
                           const RestoreDestination& to, OfflineRestore& result) {
   if (Status free = check_is_free_for_shards(files, to.directory); !free) return free;
-  // An empty log and its lock file are left of the placeholder for a stream.
+  // Restoring from a stream leaves an empty log and a lock file in the directory, which are removed here.
   if (rmdir((to.directory + "/wal").c_str()) == 0) {
     rmdir((to.directory + "/snapshot").c_str());
     unlink((to.directory + "/lock").c_str());

@@ -31,7 +31,7 @@ class Relay {
   // What to tell a node when a link to it comes up.
   [[nodiscard]] std::string greeting() const;
 
-  // What a frame says about the earlier messages of its sender.
+  // Tells whether earlier messages from the sender of a frame were lost.
   enum class Loss : std::uint8_t {
     kNone,
     kPossible,  // the sender has restarted, and may have published a last message that did not arrive

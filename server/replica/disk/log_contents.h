@@ -47,8 +47,8 @@ class EntryPlaces {
   // Notes that the log also has older entries, in segments that were not read. `landmarks` are in log order.
   void set_unread(std::vector<Landmark> landmarks) { unread_ = std::move(landmarks); }
   [[nodiscard]] std::optional<wal::Sequence> find(raft::LogIndex index) const;
-  // Of the first entry at or behind `index` that has one. For an entry in an unread segment, it returns a record at or
-  // before the beginning of that segment.
+  // Returns the record of the first entry at or after `index` that has a record. For an entry in an unread segment, it
+  // returns a record at or before the beginning of that segment.
   [[nodiscard]] std::optional<wal::Sequence> first_from(raft::LogIndex index) const;
 
  private:

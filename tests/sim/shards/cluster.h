@@ -49,8 +49,8 @@ class Shard final : public Node::Watcher {
   // Ends the processes for good, after the shard has left the cluster.
   void retire();
   [[nodiscard]] bool retired() const { return retired_; }
-  // Ends the processes, and the Raft group for good. The machines may start again as other groups, which nobody
-  // observes, so `newest` goes on describing the lost group.
+  // Stops the processes and destroys the Raft group. The machines may restart as other groups. Those are not tracked,
+  // so `newest` still returns the state of the lost group.
   void lose();
   // Lets other shards take the slots of the lost group, as they may once a copy continues its moves.
   void release_slots() { newest_.unlocked = {}; }
