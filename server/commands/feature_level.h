@@ -55,6 +55,7 @@ enum FeatureLevel : std::uint8_t {
   // of its commit or lock. Scripts from a proxy port and in transactions across shards are undone whole, and a
   // participant rehearses its scripts in the Lock entry. A copy of a shard can be reconciled with the slots that have
   // moved since. ACL rules can name CLUSTER BOOTSTRAP, CLUSTER DRAIN and CLUSTER RECOVER.
+  // FT.CREATE and FT.ALTER accept LANGUAGE_FIELD and PHONETIC.
   // Commands from a proxy port belong to sessions, whose replies are stored (store::SessionTable).
   kFourthLevel = 4,
 };

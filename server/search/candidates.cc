@@ -6,18 +6,10 @@
 #include <string>
 
 #include "server/search/syntax.h"
+#include "server/search/term_walk.h"
 
 namespace redraft::search {
 namespace {
-
-// Reads the next block of a posting list, and returns false at the end of the list or at the id `end`.
-bool read_postings(const Postings& postings, DocumentId& from, DocumentId end, std::vector<DocumentId>& ids) {
-  const std::size_t before = ids.size();
-  postings.read(from, ids);
-  if (ids.size() == before) return false;
-  from = ids.back() + 1;
-  return from < end;
-}
 
 class MissingSource final : public CandidateSource {
  public:
@@ -25,7 +17,8 @@ class MissingSource final : public CandidateSource {
 
   bool read(std::vector<DocumentId>& ids, std::size_t& steps) override {
     charge_steps(steps, 2);
-    return read_postings(postings_, from_, end_, ids);
+    from_ = postings_.read_ids(from_, ids);
+    return from_ < end_;
   }
 
  private:
@@ -70,63 +63,34 @@ class RangeSource final : public CandidateSource {
   std::optional<NumberTree::Entry> from_;
 };
 
-// Lists the documents of a clause's exact terms, and then those of the terms that its patterns match.
+// Lists the documents of the terms that a clause matches.
 class TermSource final : public CandidateSource {
  public:
   TermSource(const Clause& clause, const IndexData& index)
-      : clause_(clause), dictionary_(dictionary_of(clause, index)), end_(index.next_id()) {
-    if (clause.kind != Clause::Kind::kText || clause.patterns[0].kind != Pattern::Kind::kExact) return;
-    for (const Term* term : forms_of(clause, index)) forms_.emplace_back(term->text());
-    next_pattern_ = 1;
-  }
+      : walk_(clause, index), dictionary_(dictionary_of(clause, index)), end_(index.next_id()) {}
 
   bool read(std::vector<DocumentId>& ids, std::size_t& steps) override {
-    if (!term_) return find_next_term(steps);
-    charge_steps(steps, 4 + term_->size() / 256);
-    const Term* term = dictionary_.find(*term_);
-    if (term == nullptr || !read_postings(term->postings, from_, end_, ids)) term_.reset();
-    return true;
+    if (terms_.empty()) {
+      std::vector<TermWalk::Found> found;
+      has_more_terms_ = walk_.read(found, steps);
+      for (const TermWalk::Found& each : found) terms_.push_back(each.term->number);
+    } else {
+      charge_steps(steps, 4);
+      const Term* term = dictionary_.at(terms_.back());
+      from_ = term == nullptr ? end_ : term->postings.read_ids(from_, ids);
+      if (from_ < end_) return true;
+      terms_.pop_back();
+      from_ = 0;
+    }
+    return has_more_terms_ || !terms_.empty();
   }
 
  private:
-  // Returns false if no term is left. It may return true without having found one.
-  bool find_next_term(std::size_t& steps) {
-    from_ = 0;
-    const std::vector<std::string>& exact = clause_.kind == Clause::Kind::kText ? forms_ : clause_.values;
-    if (next_exact_ < exact.size()) {
-      term_ = exact[next_exact_++];
-      return true;
-    }
-    if (next_pattern_ == clause_.patterns.size()) return false;
-    const Pattern& pattern = clause_.patterns[next_pattern_];
-    const std::string_view start = pattern.fixed_start();
-    const SortedTerms& terms = dictionary_.sorted();
-    auto at = last_tested_ ? terms.upper_bound(std::string_view(*last_tested_)) : terms.lower_bound(start);
-    std::size_t work = 0;
-    for (; at != terms.end() && (*at)->text().starts_with(start); ++at) {
-      constexpr std::size_t kWorkForTerm = 100'000;
-      const std::size_t work_max = (work += 16) + kWorkForTerm;
-      // A term that takes too long to test is left to the evaluator.
-      if (pattern.matches((*at)->text(), work, work_max) || work > work_max) term_ = (*at)->text();
-      if (!term_ && work < 4096) continue;
-      last_tested_ = (*at)->text();
-      charge_steps(steps, 8 + work / 16);
-      return true;
-    }
-    charge_steps(steps, 8 + work / 16);
-    last_tested_.reset();
-    ++next_pattern_;
-    return true;
-  }
-
-  const Clause& clause_;
+  TermWalk walk_;
   const Dictionary& dictionary_;
   DocumentId end_;
-  std::vector<std::string> forms_;
-  std::size_t next_exact_ = 0;
-  std::size_t next_pattern_ = 0;
-  std::optional<std::string> last_tested_;
-  std::optional<std::string> term_;  // whose documents are being listed
+  bool has_more_terms_ = true;
+  std::vector<TermNumber> terms_;  // the documents of the last one are being listed
   DocumentId from_ = 0;
 };
 

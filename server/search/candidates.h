@@ -15,7 +15,7 @@ namespace redraft::search {
 class CandidateSource {
  public:
   virtual ~CandidateSource() = default;
-  // Appends a few hundred ids at most, and subtracts its work from `steps`. Returns false after the last ones.
+  // Appends a few thousand ids at most, and subtracts its work from `steps`. Returns false after the last ones.
   [[nodiscard]] virtual bool read(std::vector<DocumentId>& ids, std::size_t& steps) = 0;
 };
 

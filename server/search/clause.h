@@ -34,6 +34,8 @@ struct Clause {
   Clause() = default;
   explicit Clause(Kind of_kind, std::size_t of_field = 0) : kind(of_kind), field(of_field) {}
 
+  [[nodiscard]] bool is_word() const { return kind == Kind::kText && patterns[0].kind == Pattern::Kind::kExact; }
+
   Kind kind = Kind::kNothing;
   std::size_t field = 0;
   double weight = 1;
@@ -43,10 +45,12 @@ struct Clause {
   std::optional<std::size_t> slop;
   bool in_order = false;
 
-  // kText has one pattern. A kExact pattern also matches the words with this `stem`, unless that is empty.
+  // kText has one pattern. A word also matches the words with this `stem` or this phonetic code, if they are set.
   std::vector<Pattern> patterns;
   std::string stem;
-  std::shared_ptr<const std::vector<std::size_t>> text_fields;
+  std::string sound;
+  std::shared_ptr<const std::vector<std::size_t>> text_fields;  // sorted
+  std::shared_ptr<const std::vector<std::size_t>> stem_fields;  // the part of them in which the stem matches
   std::size_t word_number = 0;  // counts the kText clauses of a query from 0
 
   // kTags and kKeys: sorted and distinct. kTags may have `patterns` as well.

@@ -17,8 +17,8 @@ constexpr std::size_t kListItemsMax = 4096;  // prefixes, and stop words
 constexpr auto kKindNames = std::to_array<std::string_view>({"TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"});
 constexpr auto kKeptOptions =
     std::to_array<std::string_view>({"MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"});
-constexpr auto kRefusedCreateOptions =
-    std::to_array<std::string_view>({"LANGUAGE_FIELD", "PAYLOAD_FIELD", "TEMPORARY"});
+constexpr auto kRefusedCreateOptions = std::to_array<std::string_view>({"PAYLOAD_FIELD", "TEMPORARY"});
+constexpr auto kPhoneticMatchers = std::to_array<std::string_view>({"dm:en", "dm:fr", "dm:pt", "dm:es"});
 constexpr auto kFlatTuning = std::to_array<std::string_view>({"INITIAL_CAP", "BLOCK_SIZE"});
 constexpr auto kHnswTuning =
     std::to_array<std::string_view>({"INITIAL_CAP", "BLOCK_SIZE", "M", "EF_CONSTRUCTION", "EF_RUNTIME", "EPSILON"});
@@ -88,6 +88,8 @@ class DefinitionParser {
       definition_.filter = take();
     } else if (is_word(word, "SCORE_FIELD")) {
       definition_.score_field = take();
+    } else if (is_word(word, "LANGUAGE_FIELD")) {
+      definition_.language_field = take();
     } else if (is_word(word, "LANGUAGE")) {
       Result<std::string> language = parse_language(take());
       if (!language) return language.error();
@@ -175,7 +177,11 @@ class DefinitionParser {
       } else if (is_text && accept("NOSTEM")) {
         field.no_stem = true;
       } else if (is_text && is_word(peek(), "PHONETIC") && peek(1).starts_with("dm:")) {
-        return unsupported_feature("PHONETIC");
+        take();
+        field.phonetic = take();
+        if (std::ranges::count(kPhoneticMatchers, field.phonetic) == 0) {
+          return bad_arguments_for("PHONETIC", "expected dm:en, dm:fr, dm:pt or dm:es");
+        }
       } else if (is_text && !names_next_field() && accept("WEIGHT")) {
         const std::optional<double> weight = parse_number(take());
         if (!weight || *weight < 0 || *weight > 1e9) return bad_arguments_for("WEIGHT", "expected 0 to 1e9");
@@ -277,6 +283,7 @@ void append_field(std::vector<std::string>& words, const Field& field) {
   if (field.weight != 1) words.insert(words.end(), {"WEIGHT", number_text(field.weight)});
   if (field.separator != 0) words.insert(words.end(), {"SEPARATOR", std::string(1, field.separator)});
   if (field.no_stem) words.emplace_back("NOSTEM");
+  if (!field.phonetic.empty()) words.insert(words.end(), {"PHONETIC", field.phonetic});
   if (field.case_sensitive) words.emplace_back("CASESENSITIVE");
   if (field.suffix_trie) words.emplace_back("WITHSUFFIXTRIE");
   if (field.index_empty) words.emplace_back("INDEXEMPTY");
@@ -286,7 +293,7 @@ void append_field(std::vector<std::string>& words, const Field& field) {
   if (field.no_index) words.emplace_back("NOINDEX");
 }
 
-// Refuses a definition whose FILTER or SCORE_FIELD is invalid, or that could not be read back from its stored form.
+// Refuses a definition whose KeyRules are invalid, or that could not be read back from its stored form.
 // That happens if a field is named like an option of the field before it.
 Result<Definition> check_storable(Definition definition) {
   if (const Result<KeyRules> rules = KeyRules::make(definition); !rules) return rules.error();
@@ -314,6 +321,10 @@ std::optional<std::size_t> Definition::find_field(std::string_view attribute) co
   return std::nullopt;
 }
 
+bool Definition::needs_fourth_level() const {
+  return language_field || std::ranges::any_of(fields, [](const Field& field) { return !field.phonetic.empty(); });
+}
+
 Result<Definition> parse_create(Arguments arguments) {
   if (arguments.size() < 2) return invalid_input("No schema found");
   if (Status status = check_definition_size(arguments, kDefinitionBytesMax); !status) return status.error();
@@ -335,6 +346,7 @@ std::vector<std::string> create_arguments(const Definition& definition) {
   append_counted(words, "PREFIX", definition.prefixes);
   if (definition.filter) words.insert(words.end(), {"FILTER", *definition.filter});
   if (definition.language != "english") words.insert(words.end(), {"LANGUAGE", definition.language});
+  if (definition.language_field) words.insert(words.end(), {"LANGUAGE_FIELD", *definition.language_field});
   if (definition.score != 1) words.insert(words.end(), {"SCORE", number_text(definition.score)});
   if (definition.score_field) words.insert(words.end(), {"SCORE_FIELD", *definition.score_field});
   words.insert(words.end(), definition.options.begin(), definition.options.end());

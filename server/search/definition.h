@@ -47,6 +47,7 @@ struct Field {
   bool suffix_trie = false;  // kept for FT.INFO; suffix queries work without it
   char separator = 0;        // of a TAG; 0 means that a value is one tag
   double weight = 1;
+  std::string phonetic;  // the matcher, such as "dm:en", or empty
   VectorOptions vector;
 };
 
@@ -55,8 +56,9 @@ struct Definition {
   std::string name;
   store::Type type = store::Type::kHash;  // or kJson
   std::vector<std::string> prefixes;      // never empty; "" matches every key
-  std::optional<std::string> filter;      // see key_rules.h, also for `score_field`
+  std::optional<std::string> filter;      // see key_rules.h, also for `language_field` and `score_field`
   std::string language = "english";
+  std::optional<std::string> language_field;
   double score = 1;
   std::optional<std::string> score_field;
   std::optional<std::vector<std::string>> stop_words;  // without a value, the default list applies
@@ -76,6 +78,8 @@ struct Definition {
   }
   // Returns the position in `fields` of the field with this attribute name.
   [[nodiscard]] std::optional<std::size_t> find_field(std::string_view attribute) const;
+  // Returns true if a release before feature level 4 could not parse the definition.
+  [[nodiscard]] bool needs_fourth_level() const;
 };
 
 // `arguments` are the whole command, beginning with FT.CREATE or FT.ALTER. Errors are complete error lines.

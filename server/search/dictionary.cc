@@ -3,23 +3,15 @@
 #include <algorithm>
 #include <new>
 
+#include "base/check.h"
+
 namespace redraft::search {
 namespace {
 
-constexpr std::size_t kTermBytes = sizeof(Term) + 64;  // with its places in the hash table and in the order
-constexpr std::size_t kStemBytes = 80;
+constexpr std::size_t kTermBytes = sizeof(Term) + 40;          // with its places in the hash table and in the order
+constexpr std::size_t kTermsMax = (std::size_t{1} << 31) - 1;  // they would take 250 GB
 
 }  // namespace
-
-bool TermOrder::operator()(const Term* left, const Term* right) const {
-  return left->text() < right->text();
-}
-bool TermOrder::operator()(const Term* left, std::string_view right) const {
-  return left->text() < right;
-}
-bool TermOrder::operator()(std::string_view left, const Term* right) const {
-  return left < right->text();
-}
 
 Dictionary::~Dictionary() {
   while (!sorted_.empty()) erase(**sorted_.begin());
@@ -29,53 +21,83 @@ const Term* Dictionary::find(std::string_view text) const {
   return by_text_.find(hash_text(seed_, text), text);
 }
 
-void Dictionary::find_by_stem(std::string_view stem, std::vector<const Term*>& terms) const {
-  if (const Term* term = find(stem)) terms.push_back(term);
-  for (auto at = by_stem_.lower_bound(stem); at != by_stem_.end() && at->first == stem; ++at) {
-    terms.push_back(at->second);
-  }
+std::size_t Dictionary::memory() const {
+  return memory_ + by_number_.size() * sizeof(void*) + free_numbers_.size() * sizeof(TermNumber);
 }
 
-Term& Dictionary::add(std::string_view text, DocumentId id) {
+Term& Dictionary::intern(std::string_view text) {
   const std::uint32_t hash = hash_text(seed_, text);
-  Term* found = by_text_.find(hash, text);
-  Term& term = found != nullptr ? *found : create(text, hash);
-  if (term.postings.add(id, memory_)) ++records_;
+  if (Term* found = by_text_.find(hash, text)) return *found;
+  auto* block = static_cast<char*>(::operator new(sizeof(Term) + text.size()));
+  std::ranges::copy(text, block + sizeof(Term));
+  Term& term = *new (block) Term;
+  term.size = static_cast<std::uint32_t>(text.size());
+  term.hash = hash;
+  if (free_numbers_.empty()) {
+    ensure(by_number_.size() < kTermsMax, "the number of a term fits into 31 bits");
+    by_number_.push_back(&term);
+    term.number = static_cast<TermNumber>(by_number_.size());
+  } else {
+    term.number = free_numbers_.back();
+    free_numbers_.pop_back();
+    by_number_[term.number - 1] = &term;
+  }
+  by_text_.insert(term);
+  sorted_.insert(term);
+  memory_ += kTermBytes + text.size();
   return term;
 }
 
-Term& Dictionary::create(std::string_view text, std::uint32_t hash) {
-  auto* block = static_cast<char*>(::operator new(sizeof(Term) + text.size()));
-  std::ranges::copy(text, block + sizeof(Term));
-  Term* term = new (block) Term;
-  term->size = static_cast<std::uint32_t>(text.size());
-  term->hash = hash;
-  by_text_.insert(*term);
-  term->in_order = sorted_.insert(sorted_.end(), term);  // new tags often ascend
-  term->in_stems = by_stem_.end();
-  memory_ += kTermBytes + text.size();
-  if (const std::string_view stem = stemmer_ == nullptr ? text : stemmer_->stem(text); stem != text) {
-    term->in_stems = by_stem_.emplace(stem, term);
-    memory_ += kStemBytes;
-  }
-  return *term;
+void Dictionary::set_stem(Term& word, Term& stem) {
+  word.stem = stem.number;
+  if (&stem != &word) ++stem.stem_of;
 }
 
-bool Dictionary::remove(Term& term, DocumentId id, const DocumentTable& documents) {
-  if (term.last_removal == id) return false;
-  term.last_removal = id;
-  term.postings.count_removal(documents, memory_);
-  --records_;
-  return term.postings.size() == 0;
+std::uint32_t Dictionary::add_noted(DocumentId id, store::Steps& steps) {
+  std::uint32_t highest = 0;
+  for (const Noted& noted : noted_) {
+    steps.step();
+    noted.term->postings.add({id, noted.frequency, noted.fields}, memory_);
+    highest = std::max(highest, noted.frequency);
+  }
+  records_ += noted_.size();
+  forget_noted();
+  return highest;
+}
+
+// A noted stem is not erased before its own turn, because it has this document until then.
+void Dictionary::remove_noted(const DocumentTable& documents, store::Steps& steps) {
+  for (const Noted& noted : noted_) {
+    steps.step(noted.term->size);
+    noted.term->postings.count_removal(documents, memory_);
+    erase_if_unused(*noted.term);
+  }
+  records_ -= noted_.size();
+  forget_noted();
+}
+
+void Dictionary::forget_noted() {
+  noted_.clear();
+  if (noted_.capacity() > 4096) noted_.shrink_to_fit();
+}
+
+void Dictionary::erase_if_unused(Term& term) {
+  for (Term* unused = &term; unused != nullptr && unused->postings.size() == 0 && unused->stem_of == 0;) {
+    Term* const stem = unused->stem == unused->number ? nullptr : at(unused->stem);
+    erase(*unused);
+    if (stem != nullptr) --stem->stem_of;
+    unused = stem;
+  }
+  if (!sorted_.empty()) return;
+  by_number_.clear();
+  free_numbers_.clear();
 }
 
 void Dictionary::erase(Term& term) {
   by_text_.erase(term);
-  sorted_.erase(term.in_order);
-  if (term.in_stems != by_stem_.end()) {
-    by_stem_.erase(term.in_stems);
-    memory_ -= kStemBytes;
-  }
+  sorted_.erase(term);
+  by_number_[term.number - 1] = nullptr;
+  free_numbers_.push_back(term.number);
   while (!term.postings.free_some(memory_)) {
   }
   memory_ -= kTermBytes + term.size;
@@ -88,7 +110,10 @@ bool Dictionary::free_some(std::size_t& steps) {
     Term& term = **sorted_.begin();
     if (term.postings.free_some(memory_)) erase(term);
   }
-  return sorted_.empty();
+  if (!sorted_.empty()) return false;
+  by_number_.clear();
+  free_numbers_.clear();
+  return true;
 }
 
 }  // namespace redraft::search

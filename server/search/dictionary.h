@@ -2,76 +2,97 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <map>
-#include <set>
-#include <string>
+#include <deque>
 #include <string_view>
 #include <vector>
 
 #include "server/search/postings.h"
-#include "server/search/text.h"
+#include "server/search/sorted_terms.h"
 #include "server/search/text_table.h"
+#include "server/store/breather.h"
 
 namespace redraft::search {
 
-struct TermOrder {
-  using is_transparent = void;
-  bool operator()(const Term* left, const Term* right) const;
-  bool operator()(const Term* left, std::string_view right) const;
-  bool operator()(std::string_view left, const Term* right) const;
-};
-using SortedTerms = std::set<Term*, TermOrder>;
-using TermsByStem = std::multimap<std::string, Term*, std::less<>>;
+// A short name for a term of one dictionary. It is never 0, and a later term may get it when the term has been erased.
+using TermNumber = std::uint32_t;
 
-// A word or a tag that at least one document has. Its text follows it in the same block.
+// A word, a stem, a phonetic code or a tag. Its text follows it in the same block.
 struct Term {
   Postings postings;
-  DocumentId last_removal = 0;  // tells whether a document's earlier cell had the same term
-  SortedTerms::iterator in_order;
-  TermsByStem::iterator in_stems;  // the end if the term is its own stem
   Term* next_in_table = nullptr;
   std::uint32_t hash = 0;
   std::uint32_t size = 0;
+  TermNumber number = 0;
+  TermNumber stem = 0;         // in the index's language, or 0 if it is not known yet; it may be the term itself
+  std::uint32_t stem_of = 0;   // how many other terms have this one as their `stem`
+  std::uint32_t noted_at = 0;  // its position among the noted terms, if it is one of them
 
   [[nodiscard]] std::string_view text() const { return {reinterpret_cast<const char*>(this + 1), size}; }
 };
 
-// The words of all TEXT fields of an index, or the tags of one TAG field. It owns its terms.
+// The terms of all TEXT fields of an index, or the tags of one TAG field. It owns them, and erases a term when it has
+// no document and is no stem of another term.
 class Dictionary {
  public:
-  // `stemmer` is null for tags. The seed may change only while the dictionary is empty.
-  Dictionary(const std::uint64_t& seed, Stemmer* stemmer) : seed_(seed), stemmer_(stemmer) {}
+  // The seed may change only while the dictionary is empty.
+  explicit Dictionary(const std::uint64_t& seed) : seed_(seed) {}
   ~Dictionary();
   Dictionary(const Dictionary&) = delete;
   Dictionary& operator=(const Dictionary&) = delete;
 
   [[nodiscard]] const Term* find(std::string_view text) const;
-  // Appends the terms that have this stem, or are this stem.
-  void find_by_stem(std::string_view stem, std::vector<const Term*>& terms) const;
+  // Returns null if no term has this number now.
+  [[nodiscard]] Term* at(TermNumber number) const {
+    return number - 1 < by_number_.size() ? by_number_[number - 1] : nullptr;
+  }
   [[nodiscard]] const SortedTerms& sorted() const { return sorted_; }
   // Returns the sum of the terms' document counts.
   [[nodiscard]] std::size_t records() const { return records_; }
-  [[nodiscard]] std::size_t memory() const { return memory_; }
+  [[nodiscard]] std::size_t memory() const;
 
-  // Adds the newest document to a term, which is created if necessary.
-  Term& add(std::string_view text, DocumentId id);
-  // Notes that a document is no longer in `documents`. Returns true if it was the term's last one. The caller then
-  // calls `erase`, once it has visited the document's other cells.
-  [[nodiscard]] bool remove(Term& term, DocumentId id, const DocumentTable& documents);
-  void erase(Term& term);
+  // A document is added or removed by noting each of its terms, and then calling `add_noted` or `remove_noted`.
+
+  // Finds or creates a term. The caller notes it, or makes it a stem.
+  [[nodiscard]] Term& intern(std::string_view text);
+  // Requires a word without a stem.
+  static void set_stem(Term& word, Term& stem);
+  // Returns false if the term was noted already.
+  bool note(Term& term, std::uint32_t frequency = 1, std::uint32_t field = 1) {
+    if (term.noted_at < noted_.size() && noted_[term.noted_at].term == &term) {
+      Noted& noted = noted_[term.noted_at];
+      noted.frequency = saturated_sum(noted.frequency, frequency);
+      noted.fields |= field;
+      return false;
+    }
+    term.noted_at = static_cast<std::uint32_t>(noted_.size());
+    noted_.push_back({&term, frequency, field});
+    return true;
+  }
+  // Requires the newest document. Returns the highest frequency among its terms.
+  std::uint32_t add_noted(DocumentId id, store::Steps& steps);
+  // Requires a document that is no longer in `documents`.
+  void remove_noted(const DocumentTable& documents, store::Steps& steps);
 
   // Frees about `steps` blocks, and returns true when none is left. Only this function may be called afterwards.
   [[nodiscard]] bool free_some(std::size_t& steps);
 
  private:
-  Term& create(std::string_view text, std::uint32_t hash);
+  struct Noted {
+    Term* term;
+    std::uint32_t frequency;
+    std::uint32_t fields;
+  };
+
+  void forget_noted();
+  void erase_if_unused(Term& term);
+  void erase(Term& term);
 
   const std::uint64_t& seed_;
-  Stemmer* stemmer_;
   TextTable<Term, &Term::text> by_text_;
   SortedTerms sorted_;
-  TermsByStem by_stem_;
+  std::deque<Term*> by_number_;
+  std::deque<TermNumber> free_numbers_;
+  std::vector<Noted> noted_;
   std::size_t records_ = 0;
   std::size_t memory_ = 0;
 };

@@ -32,12 +32,12 @@ Document* DocumentTable::first_from(DocumentId from) const {
   return root_ == nullptr || from >> root_shift_ >= kFanOut ? nullptr : first_from(*root_, root_shift_, from);
 }
 
-Document* DocumentTable::first_from(const Node& node, unsigned shift, DocumentId from) {
+Document* DocumentTable::first_from(const Page& node, unsigned shift, DocumentId from) {
   const std::size_t first = (from >> shift) % kFanOut;
   for (std::uint64_t used = node.used >> first << first; used != 0; used &= used - 1) {
     const auto child = static_cast<std::size_t>(std::countr_zero(used));
     if (shift == 0) return static_cast<Document*>(node.children[child]);
-    const Node& below = *static_cast<const Node*>(node.children[child]);
+    const Page& below = *static_cast<const Page*>(node.children[child]);
     if (Document* found = first_from(below, shift - kBits, child == first ? from : 0)) return found;
   }
   return nullptr;
@@ -48,38 +48,41 @@ void DocumentTable::insert(Document* document) {
   while (id >> root_shift_ >= kFanOut) {
     root_shift_ += kBits;
     if (root_ == nullptr) continue;
-    root_ = new Node{1, {root_}};
+    root_ = new Page{.used = 1, .children = {root_}};
     ++nodes_;
   }
   if (root_ == nullptr) {
-    root_ = new Node;
+    root_ = new Page;
     ++nodes_;
   }
-  Node* node = root_;
+  Page* node = root_;
   for (unsigned shift = root_shift_; shift > 0; shift -= kBits) {
     const std::size_t child = (id >> shift) % kFanOut;
     if (node->children[child] == nullptr) {
-      node->children[child] = new Node;
+      node->children[child] = new Page;
       node->used |= std::uint64_t{1} << child;
       ++nodes_;
     }
-    node = static_cast<Node*>(node->children[child]);
+    node = static_cast<Page*>(node->children[child]);
   }
   node->children[id % kFanOut] = document;
   node->used |= std::uint64_t{1} << id % kFanOut;
+  if (document->state == Document::State::kIndexed) node->indexed |= std::uint64_t{1} << id % kFanOut;
+  node->lengths[id % kFanOut] = static_cast<std::uint16_t>(std::min<std::uint32_t>(document->length, UINT16_MAX));
 }
 
 void DocumentTable::erase(DocumentId id) {
-  std::array<Node*, 64 / kBits + 1> path;  // by level, from the lowest; only those up to the root are used
-  Node* node = root_;
+  std::array<Page*, 64 / kBits + 1> path;  // by level, from the lowest; only those up to the root are used
+  Page* node = root_;
   for (unsigned shift = root_shift_; shift > 0; shift -= kBits) {
     path[shift / kBits] = node;
-    node = static_cast<Node*>(node->children[(id >> shift) % kFanOut]);
+    node = static_cast<Page*>(node->children[(id >> shift) % kFanOut]);
   }
   for (unsigned shift = 0;; node = path[(shift += kBits) / kBits]) {
     const std::size_t child = (id >> shift) % kFanOut;
     node->children[child] = nullptr;
     node->used &= ~(std::uint64_t{1} << child);
+    node->indexed &= node->used;
     if (node->used != 0) return;
     delete node;
     --nodes_;

@@ -1,20 +1,39 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string_view>
 
+#include "base/varint.h"
+
 namespace redraft::search {
 
 // Document ids are local to one index on one node. They only grow, and a key gets a new id whenever it changes.
 using DocumentId = std::uint64_t;
+inline constexpr DocumentId kNoDocument = ~DocumentId{0};
+
+// Adds two lengths or frequencies.
+[[nodiscard]] inline std::uint32_t saturated_sum(std::uint32_t one, std::uint32_t other) {
+  return one + std::min(other, UINT32_MAX - one);
+}
+
+// Reads a varint that the index has written itself, and moves `at` past it.
+[[nodiscard]] inline std::uint64_t take_trusted_varint(const char*& at) {
+  std::uint64_t value = 0;
+  for (unsigned shift = 0;; shift += 7) {
+    const auto byte = static_cast<std::uint8_t>(*at++);
+    value |= std::uint64_t{byte & 0x7fU} << shift;
+    if (byte < 0x80) return value;
+  }
+}
 
 struct Term;
 
-// One value of a field. A TEXT field has a term for each word in order, and a null term between two strings. A TAG
-// field has a term for each tag, a NUMERIC field has numbers, a GEO field has a longitude and a latitude for each
-// point, and a VECTOR field has slots of its VectorStore.
+// One value of a field. A TAG field has a term for each distinct tag, a NUMERIC field has numbers, a GEO field has a
+// longitude and a latitude for each point, and a VECTOR field has slots of its VectorStore. A TEXT field uses its cells
+// as bytes (word_index.h).
 union Cell {
   Term* term;
   double number;
@@ -39,7 +58,8 @@ struct Document {
   Document* next_in_table = nullptr;  // see TextTable
   std::uint32_t hash = 0;
   std::uint32_t name_size = 0;
-  std::uint32_t words = 0;  // in all TEXT fields
+  std::uint32_t length = 0;             // the words of all TEXT fields, weighted
+  std::uint32_t highest_frequency = 0;  // among its terms
   std::uint16_t field_count = 0;
   State state = State::kIndexed;
 
@@ -78,32 +98,42 @@ class DocumentTable {
   DocumentTable(const DocumentTable&) = delete;
   DocumentTable& operator=(const DocumentTable&) = delete;
 
-  [[nodiscard]] Document* find(DocumentId id) const {
-    if (root_ == nullptr || id >> root_shift_ >= kFanOut) return nullptr;
-    const Node* node = root_;
-    for (unsigned shift = root_shift_; shift > 0; shift -= kBits) {
-      node = static_cast<const Node*>(node->children[(id >> shift) % kFanOut]);
-      if (node == nullptr) return nullptr;
+  // The documents whose ids differ only in their six lowest bits. Any change of the table invalidates a page.
+  // The sieve reads it in place of the documents, most of which are not in the processor's cache.
+  struct Page {
+    std::uint64_t used = 0;
+    std::uint64_t indexed = 0;       // the documents in that state
+    std::uint16_t lengths[64] = {};  // at most the documents' lengths
+    void* children[64] = {};         // documents, or pages at a higher level of the tree
+
+    [[nodiscard]] Document* at(std::size_t bit) const { return static_cast<Document*>(children[bit]); }
+  };
+
+  // Returns null if none of the ids has a document.
+  [[nodiscard]] const Page* page_of(DocumentId id) const {
+    const Page* page = id >> root_shift_ < kFanOut ? root_ : nullptr;
+    for (unsigned shift = root_shift_; shift > 0 && page != nullptr; shift -= kBits) {
+      page = static_cast<const Page*>(page->children[(id >> shift) % kFanOut]);
     }
-    return (node->used >> id % kFanOut & 1) != 0 ? static_cast<Document*>(node->children[id % kFanOut]) : nullptr;
+    return page;
+  }
+  [[nodiscard]] Document* find(DocumentId id) const {
+    const Page* page = page_of(id);
+    return page != nullptr && (page->used >> id % kFanOut & 1) != 0 ? page->at(id % kFanOut) : nullptr;
   }
   // Returns the document with the smallest id that is at least `from`, or null.
   [[nodiscard]] Document* first_from(DocumentId from) const;
   void insert(Document* document);
   void erase(DocumentId id);
-  [[nodiscard]] std::size_t memory() const { return nodes_ * sizeof(Node); }
+  [[nodiscard]] std::size_t memory() const { return nodes_ * sizeof(Page); }
 
  private:
   static constexpr unsigned kBits = 6;
   static constexpr std::size_t kFanOut = 64;
-  struct Node {
-    std::uint64_t used = 0;
-    void* children[kFanOut] = {};  // nodes, or documents at the lowest level
-  };
 
-  [[nodiscard]] static Document* first_from(const Node& node, unsigned shift, DocumentId from);
+  [[nodiscard]] static Document* first_from(const Page& node, unsigned shift, DocumentId from);
 
-  Node* root_ = nullptr;
+  Page* root_ = nullptr;
   unsigned root_shift_ = 0;
   std::size_t nodes_ = 0;
 };

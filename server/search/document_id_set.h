@@ -1,8 +1,9 @@
 #pragma once
 
-#include <bitset>
+#include <algorithm>
+#include <array>
 #include <cstddef>
-#include <iterator>
+#include <cstdint>
 #include <map>
 
 #include "server/search/document.h"
@@ -12,26 +13,47 @@ namespace redraft::search {
 // A sparse bitmap. It is fastest for ids that arrive in ascending order.
 class DocumentIdSet {
  public:
-  [[nodiscard]] bool contains(DocumentId id) const {
-    if (pages_.empty() || id / kPageIds > pages_.rbegin()->first) return false;
-    const auto page = id / kPageIds == pages_.rbegin()->first ? std::prev(pages_.end()) : pages_.find(id / kPageIds);
-    return page != pages_.end() && page->second[id % kPageIds];
+  DocumentIdSet() = default;
+  DocumentIdSet(const DocumentIdSet&) = delete;
+  DocumentIdSet& operator=(const DocumentIdSet&) = delete;
+
+  [[nodiscard]] bool contains(DocumentId id) const { return (group_of(id) >> id % 64 & 1) != 0; }
+  // Returns the bits of the 64 ids that differ from `id` only in their six lowest bits.
+  [[nodiscard]] std::uint64_t group_of(DocumentId id) const {
+    if (id >= end_) return 0;
+    const auto page = pages_.find(id / kPageIds);
+    return page == pages_.end() ? 0 : page->second[id % kPageIds / 64];
   }
+  // Returns an id from `from` on that is at most the next element, or kNoDocument if there is none.
+  [[nodiscard]] DocumentId skip_from(DocumentId from) const {
+    const auto page = pages_.lower_bound(from / kPageIds);
+    return page == pages_.end() ? kNoDocument : std::max(from, page->first * kPageIds);
+  }
+
   void insert(DocumentId id) {
-    const bool is_last = !pages_.empty() && pages_.rbegin()->first == id / kPageIds;
-    (is_last ? std::prev(pages_.end()) : pages_.try_emplace(pages_.end(), id / kPageIds))->second[id % kPageIds] = true;
+    if (recent_ == nullptr || recent_->first != id / kPageIds) recent_ = &*pages_.try_emplace(id / kPageIds).first;
+    recent_->second[id % kPageIds / 64] |= std::uint64_t{1} << id % 64;
+    end_ = std::max(end_, id + 1);
   }
   // Returns false if the set did not have the id.
   bool erase(DocumentId id) {
+    if (!contains(id)) return false;
     const auto page = pages_.find(id / kPageIds);
-    if (page == pages_.end() || !page->second[id % kPageIds]) return false;
-    if (page->second.reset(id % kPageIds).none()) pages_.erase(page);
+    page->second[id % kPageIds / 64] &= ~(std::uint64_t{1} << id % 64);
+    if (page->second == Page{}) {
+      recent_ = nullptr;
+      pages_.erase(page);
+    }
     return true;
   }
 
  private:
-  static constexpr std::size_t kPageIds = 512;
-  std::map<DocumentId, std::bitset<kPageIds>> pages_;
+  static constexpr std::size_t kPageIds = 1024;
+  using Page = std::array<std::uint64_t, kPageIds / 64>;
+
+  std::map<DocumentId, Page> pages_;
+  std::pair<const DocumentId, Page>* recent_ = nullptr;  // the page of the last insertion
+  DocumentId end_ = 0;                                   // above all elements
 };
 
 }  // namespace redraft::search

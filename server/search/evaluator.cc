@@ -4,35 +4,44 @@
 #include <cmath>
 #include <functional>
 #include <limits>
-#include <map>
 #include <utility>
-
-#include "server/search/plan.h"
 
 namespace redraft::search {
 namespace {
 
-constexpr std::size_t kWorkPerStep = 16;
+constexpr std::size_t kWorkPerStep = 32;
 constexpr std::size_t kWorkBetweenYields = 200'000;
 constexpr std::size_t kWorkPerPosition = 10;      // so that the limit for work also bounds memory
 constexpr std::uint64_t kGapBetweenValues = 100;  // in positions, between two strings of a JSON array
-constexpr double kScoreMax = 1e290;               // nested weights must not reach infinity, which 0 turns into NaN
+
+std::uint64_t positions_taken_by(WordCode code) {
+  return code.is_word() ? 1 : code.value == WordCode::kGap ? kGapBetweenValues : 0;
+}
+
+// Returns the distance between two sorted lists as Redis finds it, which stops at the first pair of neighbors.
+std::uint64_t least_distance(const std::vector<std::uint64_t>& one, const std::vector<std::uint64_t>& other) {
+  std::uint64_t least = std::numeric_limits<std::uint64_t>::max();
+  for (std::size_t i = 0, j = 0; least > 1 && i < one.size() && j<other.size(); other[j]> one[i] ? ++i : ++j) {
+    least = std::min(least, std::max(one[i], other[j]) - std::min(one[i], other[j]));
+  }
+  return least;
+}
 
 }  // namespace
 
-Evaluator::Evaluator(const Query& query, const IndexData& index, bool with_scores)
+Evaluator::Evaluator(const Query& query, const IndexData& index, Scoring* scoring)
     : query_(query),
       index_(index),
-      with_scores_(with_scores),
-      document_count_(static_cast<double>(std::max<std::uint64_t>(index.counts().indexed, 1))),
-      average_words_(static_cast<double>(std::max<std::uint64_t>(index.counts().words, 1)) / document_count_),
+      word_index_(index.fields().words()),
+      scoring_(scoring),
+      scores_clauses_(scoring != nullptr && scoring->scores_clauses()),
       next_yield_(kWorkBetweenYields) {
-  collect(*query.root);
-  scores_words_ = with_scores && !words_.empty() && query.scorer != Scorer::kDocumentScore;
-  resolve_words();
-  for (Word& word : words_) {
-    for (const Term* term : word.forms) word.documents += term->postings.size();
+  if (scores_clauses_ && scoring->uses_distance()) {
+    parted_ = query.root.get();
+    while (parted_->kind == Clause::Kind::kOptional) parted_ = parted_->children.data();
   }
+  collect(*query.root);
+  resolve_words();
 }
 
 void Evaluator::collect(const Clause& clause) {
@@ -41,16 +50,28 @@ void Evaluator::collect(const Clause& clause) {
     if (words_.size() <= clause.word_number) words_.resize(clause.word_number + 1);
     words_[clause.word_number].clause = &clause;
   }
+  if (clause.is_word()) {
+    for (WordForm& form : forms_of(clause)) words_[clause.word_number].forms.push_back({std::move(form)});
+  }
   for (const Clause& child : clause.children) collect(child);
 }
 
 void Evaluator::resolve_words() {
-  const Dictionary& dictionary = index_.fields().words();
   for (Word& word : words_) {
-    if (word.clause == nullptr || word.clause->patterns[0].kind != Pattern::Kind::kExact) continue;
-    word.exact = dictionary.find(word.clause->patterns[0].text);
-    word.forms = forms_of(*word.clause, index_);
+    for (Form& form : word.forms) {
+      const Term* term = word_index_.dictionary().find(form.text);
+      form.term = term == nullptr ? 0 : term->number;
+      if (term == nullptr || !scores_clauses_ || form.documents > 0) continue;
+      form.documents = scoring_->documents_having(*word.clause, *term);
+      form.rarity = scoring_->rarity(form.documents);
+    }
   }
+}
+
+void Evaluator::set_expansion(const Clause& clause, std::vector<TermNumber> terms, DocumentId end) {
+  std::ranges::sort(terms);
+  words_[clause.word_number].expansion = std::move(terms);
+  words_[clause.word_number].expansion_end = end;
 }
 
 bool Evaluator::spend(std::size_t work) {
@@ -71,17 +92,11 @@ std::size_t Evaluator::take_steps() {
 
 std::optional<double> Evaluator::match(const Document& document) {
   document_ = &document;
-  field_starts_.clear();
+  has_read_texts_ = false;
+  parts_.clear();
   const std::optional<double> sum = evaluate(*query_.root, nullptr);
-  if (!sum) return std::nullopt;
-  if (!with_scores_) return 0;
-  const Definition& definition = index_.definition();
-  const double prior = definition.score_field ? document.cells(definition.fields.size())[0].number : definition.score;
-  if (!scores_words_) return prior;
-  if (*sum == 0 || query_.scorer == Scorer::kDisMax) return sum;
-  if (query_.scorer == Scorer::kTfIdf) return prior * *sum / std::max(highest_frequency(), 1.0);
-  if (query_.scorer == Scorer::kTfIdfByLength) return prior * *sum / std::max<double>(document.words, 1);
-  return query_.scorer == Scorer::kBm25Tanh ? std::tanh(prior * *sum / query_.tanh_factor) : prior * *sum;
+  if (!sum || scoring_ == nullptr) return sum;
+  return scoring_->finish(*sum, document, distance_of_parts());
 }
 
 std::optional<double> Evaluator::evaluate(const Clause& clause, Positions* positions) {
@@ -92,29 +107,32 @@ std::optional<double> Evaluator::evaluate(const Clause& clause, Positions* posit
   } else if (clause.kind == Clause::Kind::kOr) {
     score = evaluate_or(clause, positions);
   } else if (clause.kind == Clause::Kind::kText) {
-    score = evaluate_text(clause, positions);
+    score = clause.is_word() ? evaluate_word(clause, positions) : evaluate_pattern(clause, positions);
+  } else if (clause.kind == Clause::Kind::kTags) {
+    score = evaluate_tags(clause);
   } else if (clause.kind == Clause::Kind::kOptional) {
-    score = scores_words_ ? evaluate(clause.children[0], nullptr).value_or(0) : 0;
-  } else if (clause.kind == Clause::Kind::kNot ? !evaluate(clause.children[0], nullptr) : has_value(clause)) {
-    return 0;
+    score = scores_clauses_ ? evaluate(clause.children[0], nullptr).value_or(0) : 0;
+  } else if (clause.kind == Clause::Kind::kNot ? !evaluate(clause.children[0], nullptr)
+                                               : has_value(clause, *document_)) {
+    score = scores_clauses_ ? scoring_->value_score(clause, document_->length) : 0;
   }
-  if (!score) return std::nullopt;
-  return std::min(*score * clause.weight, kScoreMax);
+  if (!score || !scores_clauses_) return score;
+  return Scoring::weigh(*score, Scoring::weight_of(clause));
 }
 
 std::optional<double> Evaluator::evaluate_and(const Clause& clause, Positions* positions) {
-  const bool needs_positions = positions != nullptr || clause.slop || clause.in_order;
+  const bool is_parted = &clause == parted_;
+  const bool needs_positions = positions != nullptr || clause.slop || clause.in_order || is_parted;
   std::vector<Positions> lists;  // of the children that have words
   double sum = 0;
   for (const Clause& child : clause.children) {
     Positions own;
     const std::optional<double> score = evaluate(child, needs_positions ? &own : nullptr);
-    if (!score) return std::nullopt;
+    if (!score || !spend(own.size() * kWorkPerPosition)) return std::nullopt;
     sum += *score;
-    if (own.empty()) continue;
-    if (!spend(own.size() * kWorkPerPosition)) return std::nullopt;
     if (!std::ranges::is_sorted(own)) std::ranges::sort(own);
-    lists.push_back(std::move(own));
+    if (is_parted) parts_.push_back({own, clause.in_order ? 0 : estimate_matches(child)});
+    if (!own.empty()) lists.push_back(std::move(own));
   }
   if (lists.size() > 1 && (clause.slop || clause.in_order)) {
     const std::size_t slop = clause.slop.value_or(std::numeric_limits<std::int64_t>::max());
@@ -127,77 +145,139 @@ std::optional<double> Evaluator::evaluate_and(const Clause& clause, Positions* p
 }
 
 std::optional<double> Evaluator::evaluate_or(const Clause& clause, Positions* positions) {
-  bool found = false;
-  double total = 0;
+  std::optional<double> total;
   for (const Clause& child : clause.children) {
-    const std::optional<double> score = evaluate(child, positions);
+    Positions own;
+    const std::optional<double> score = evaluate(child, &clause == parted_ ? &own : positions);
     if (!score) continue;
-    if (!scores_words_ && positions == nullptr) return score;
-    found = true;
-    total = query_.scorer == Scorer::kDisMax ? std::max(total, *score) : total + *score;
+    if (!scores_clauses_ && positions == nullptr) return score;
+    total = scores_clauses_ ? scoring_->unite(total.value_or(0), *score) : 0;
+    if (&clause != parted_) continue;
+    std::ranges::sort(own);
+    parts_.push_back({std::move(own)});
   }
-  return found ? std::optional(total) : std::nullopt;
+  return total;
 }
 
-std::optional<double> Evaluator::evaluate_text(const Clause& clause, Positions* positions) {
+std::optional<double> Evaluator::evaluate_word(const Clause& clause, Positions* positions) {
+  std::optional<double> total;
+  for (const Form& form : words_[clause.word_number].forms) {
+    if (form.term == 0) continue;
+    Positions own;
+    const double frequency = frequency_of(form.term, *form.fields, &clause == parted_ ? &own : positions);
+    if (frequency == 0) continue;
+    if (!scores_clauses_ && positions == nullptr) return 0;
+    const double score =
+        scores_clauses_ ? form.weight * scoring_->term_score(form.rarity, frequency, document_->length) : 0;
+    total = scores_clauses_ ? scoring_->unite(total.value_or(0), score) : 0;
+    if (&clause == parted_) parts_.push_back({std::move(own)});
+  }
+  return total;
+}
+
+// As in Redis, only the first matching term in the order of the dictionary scores.
+std::optional<double> Evaluator::evaluate_pattern(const Clause& clause, Positions* positions) {
+  read_texts();
   const Word& word = words_[clause.word_number];
-  const Pattern& pattern = clause.patterns[0];
-  const bool is_exact = pattern.kind == Pattern::Kind::kExact;
-  if (is_exact && word.forms.empty()) return std::nullopt;
-  bool found = false;
-  double frequency = 0;
-  std::size_t documents = word.documents;
-  for (const std::size_t field : *clause.text_fields) {
-    const Field& options = index_.definition().fields[field];
-    const std::span<const Cell> cells = document_->cells(field);
-    const bool uses_forms = !options.no_stem && (word.forms.size() > 1 || word.exact == nullptr);
-    if (!spend(1 + cells.size() * (uses_forms ? 1 + word.forms.size() / 2 : 1))) return std::nullopt;
-    std::uint64_t position = positions == nullptr ? 0 : position_before(field);
+  const bool is_expanded = document_->id < word.expansion_end;
+  const Dictionary& dictionary = word_index_.dictionary();
+  const Term* first = nullptr;
+  for (const Text& text : texts_) {
+    if (!std::ranges::binary_search(*clause.text_fields, text.field)) continue;
+    std::uint64_t position = text.position;
+    for (std::size_t i = text.begin; i < text.end; ++i) {
+      if (!spend(4)) return std::nullopt;
+      position += positions_taken_by(codes_[i]);
+      const TermNumber number = codes_[i].term();
+      if (number == 0) continue;
+      if (is_expanded && !std::ranges::binary_search(word.expansion, number)) continue;
+      const Term* term = dictionary.at(number);
+      if (!is_expanded && (term->size == 0 || !matches(clause.patterns[0], *term))) continue;
+      if (!scores_clauses_ && positions == nullptr) return 0;
+      if (first == nullptr || (first != term && spend(term->size / 16) && term->text() < first->text())) first = term;
+      if (positions != nullptr && spend(kWorkPerPosition)) positions->push_back(position);
+    }
+  }
+  if (first == nullptr) return std::nullopt;
+  return scores_clauses_ ? score_of(clause, *first, frequency_of(first->number, *clause.text_fields, nullptr)) : 0;
+}
+
+std::optional<double> Evaluator::evaluate_tags(const Clause& clause) {
+  const std::span<const Cell> cells = document_->cells(clause.field);
+  std::optional<double> total;
+  const auto add = [&](const Term& tag) {
+    total = scores_clauses_ ? scoring_->unite(total.value_or(0), score_of(clause, tag, 1)) : 0;
+    if (&clause == parted_) parts_.emplace_back();
+  };
+  for (const Cell& cell : cells) {
+    if (!spend(clause.values.size() > 8 ? 64 : 8)) return std::nullopt;
+    if (std::ranges::binary_search(clause.values, cell.term->text(), std::less<>())) add(*cell.term);
+    if (total && !scores_clauses_) return total;
+  }
+  for (const Pattern& pattern : clause.patterns) {
+    const Term* first = nullptr;
     for (const Cell& cell : cells) {
-      position += cell.term == nullptr ? kGapBetweenValues : 1;
-      if (cell.term == nullptr) continue;
-      if (!is_exact) {
-        if (exhausted_) return std::nullopt;
-        if (cell.term->size == 0 || !matches(pattern, *cell.term)) continue;
-        documents = std::max(documents, cell.term->postings.size());
-      } else if (uses_forms ? std::ranges::find(word.forms, cell.term) == word.forms.end() : cell.term != word.exact) {
+      if (exhausted_) return std::nullopt;
+      if (!matches(pattern, *cell.term)) continue;
+      if (!scores_clauses_) return 0;
+      if (first == nullptr || cell.term->text() < first->text()) first = cell.term;
+    }
+    if (first != nullptr) add(*first);
+  }
+  return total;
+}
+
+double Evaluator::score_of(const Clause& clause, const Term& term, double frequency) {
+  spend(2 * kWorkPerStep + term.size / 16);
+  return scoring_->term_score(scoring_->rarity(scoring_->documents_having(clause, term)), frequency, document_->length);
+}
+
+double Evaluator::frequency_of(TermNumber term, const std::vector<std::size_t>& fields, Positions* positions) {
+  read_texts();
+  if (!may_have_[term % may_have_.size()] || !spend(codes_.size())) return 0;
+  std::uint32_t frequency = 0;
+  bool is_in_fields = false;
+  for (const Text& text : texts_) {
+    std::uint64_t position = text.position;
+    std::size_t counted_to = text.begin;
+    for (std::size_t i = text.begin; i < text.end; ++i) {
+      if (codes_[i].term() != term) [[likely]]
         continue;
-      }
-      if (!scores_words_ && positions == nullptr) return 0;
-      found = true;
-      frequency += options.weight;
+      if (!spend(kWorkPerPosition)) return 0;
+      const bool is_stem = !codes_[i].is_word() && word_index_.dictionary().at(term)->text()[0] == WordIndex::kStemMark;
+      frequency = saturated_sum(frequency, word_index_.frequency_in(text.field, is_stem));
+      if (!std::ranges::binary_search(fields, text.field)) continue;
+      is_in_fields = true;
+      if (!scores_clauses_ && positions == nullptr) return frequency;
       if (positions == nullptr) continue;
-      if (!spend(kWorkPerPosition)) return std::nullopt;
+      for (; counted_to <= i; ++counted_to) position += positions_taken_by(codes_[counted_to]);
       positions->push_back(position);
     }
   }
-  if (!found) return std::nullopt;
-  return scores_words_ ? word_score(frequency, documents) : 0;
+  return is_in_fields ? frequency : 0;
 }
 
 // Positions run through all TEXT fields, so SLOP can span them. One position lies between two fields, so a phrase
 // cannot.
-std::uint64_t Evaluator::position_before(std::size_t field) {
-  if (!field_starts_.empty()) return field_starts_[field];
-  const std::vector<Field>& fields = index_.definition().fields;
-  field_starts_.resize(fields.size());
-  spend(fields.size());
+void Evaluator::read_texts() {
+  if (std::exchange(has_read_texts_, true)) return;
+  may_have_.reset();
+  codes_.clear();
+  texts_.clear();
   std::uint64_t position = 0;
-  std::size_t previous = fields.size();
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (fields[i].kind != FieldKind::kText || document_->cells(i).empty()) continue;
-    if (previous < i) {
-      const std::span<const Cell> cells = document_->cells(previous);
-      position += cells.size() + 1;
-      if (index_.definition().is_json() && spend(cells.size() / 4)) {
-        const auto gaps = std::ranges::count_if(cells, [](const Cell& cell) { return cell.term == nullptr; });
-        position += static_cast<std::uint64_t>(gaps) * (kGapBetweenValues - 1);
-      }
-    }
-    field_starts_[i] = position;
-    previous = i;
+  for (std::size_t field = 0; field < index_.definition().fields.size(); ++field) {
+    if (word_index_.field_bit(field) == 0 || document_->cells(field).empty()) continue;
+    Text text{.field = field, .begin = codes_.size(), .position = position++};
+    read_word_codes(document_->cells(field), [&](WordCode code) {
+      codes_.push_back(code);
+      position += positions_taken_by(code);
+      may_have_[code.term() % may_have_.size()] = true;
+      if (codes_.size() % 64 == 0) spend(256);
+    });
+    text.end = codes_.size();
+    texts_.push_back(text);
   }
-  return field_starts_[field];
+  spend(index_.definition().fields.size());
 }
 
 bool Evaluator::matches(const Pattern& pattern, const Term& term) {
@@ -205,33 +285,20 @@ bool Evaluator::matches(const Pattern& pattern, const Term& term) {
   return spend(1) && result;
 }
 
-bool Evaluator::has_value(const Clause& clause) {
+bool Evaluator::has_value(const Clause& clause, const Document& document) {
   using Kind = Clause::Kind;
   if (clause.kind == Kind::kAll || clause.kind == Kind::kNothing) return clause.kind == Kind::kAll;
-  if (clause.kind == Kind::kTags) return has_tag(clause);
-  if (clause.kind == Kind::kMissing) return !document_->has(clause.field);
-  if (clause.kind == Kind::kKeys) return std::ranges::binary_search(clause.values, document_->name(), std::less<>());
+  if (clause.kind == Kind::kMissing) return !document.has(clause.field);
+  if (clause.kind == Kind::kKeys) return std::ranges::binary_search(clause.values, document.name(), std::less<>());
   if (clause.kind == Kind::kVectorRange)
-    return distance(*document_, clause.field, *clause.vector, clause.max) <= clause.max;
-  const std::span<const Cell> cells = document_->cells(clause.field);
+    return distance(document, clause.field, *clause.vector, clause.max) <= clause.max;
+  const std::span<const Cell> cells = document.cells(clause.field);
   if (clause.kind == Kind::kRange) {
     const auto is_inside = [&](const Cell& cell) { return cell.number >= clause.min && cell.number <= clause.max; };
     return spend(cells.size()) && std::ranges::any_of(cells, is_inside);
   }
-  for (std::size_t i = 0; i < cells.size() && spend(2 * kWorkPerStep); i += 2) {
+  for (std::size_t i = 0; i < cells.size() && spend(kWorkPerStep); i += 2) {
     if (clause.circle.contains({cells[i].number, cells[i + 1].number})) return true;
-  }
-  return false;
-}
-
-bool Evaluator::has_tag(const Clause& clause) {
-  for (const Cell& cell : document_->cells(clause.field)) {
-    if (!spend(clause.values.size() > 8 ? 4 * kWorkPerStep : 8)) return false;
-    if (std::ranges::binary_search(clause.values, cell.term->text(), std::less<>())) return true;
-    for (const Pattern& pattern : clause.patterns) {
-      if (matches(pattern, *cell.term)) return true;
-      if (exhausted_) return false;
-    }
   }
   return false;
 }
@@ -268,32 +335,33 @@ bool Evaluator::are_close_in_order(const std::vector<Positions>& lists, std::siz
   return false;
 }
 
-double Evaluator::word_score(double frequency, std::size_t documents) const {
-  if (query_.scorer == Scorer::kDisMax) return frequency;
-  const double having = std::clamp(static_cast<double>(documents), 1.0, document_count_);
-  if (query_.scorer == Scorer::kTfIdf || query_.scorer == Scorer::kTfIdfByLength) {
-    return frequency * std::log2(1 + document_count_ / having);
-  }
-  constexpr double kSaturation = 1.2;    // k1
-  constexpr double kLengthShare = 0.75;  // b
-  const double rarity = std::log(1 + (document_count_ - having + 0.5) / (having + 0.5));
-  const double length = 1 - kLengthShare + kLengthShare * document_->words / average_words_;
-  return rarity * frequency * (kSaturation + 1) / (frequency + kSaturation * length);
-}
-
-// Returns the weighted frequency of the document's most frequent word.
-double Evaluator::highest_frequency() {
-  std::map<const Term*, double> frequencies;
-  double highest = 0;
-  const std::vector<Field>& fields = index_.definition().fields;
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (fields[i].kind != FieldKind::kText) continue;
-    for (const Cell& cell : document_->cells(i)) {
-      if (!spend(kWorkPerStep)) return highest;
-      if (cell.term != nullptr) highest = std::max(highest, frequencies[cell.term] += fields[i].weight);
+double Evaluator::estimate_matches(const Clause& clause) const {
+  const bool is_union = clause.kind == Clause::Kind::kOr || clause.is_word();
+  double count = is_union ? 0 : std::numeric_limits<double>::infinity();
+  if (clause.is_word()) {
+    for (const Form& form : words_[clause.word_number].forms) count += form.documents;
+  } else if (is_union || clause.kind == Clause::Kind::kAnd) {
+    for (const Clause& child : clause.children) {
+      count = is_union ? count + estimate_matches(child) : std::min(count, estimate_matches(child));
     }
   }
-  return highest;
+  return count;
+}
+
+// Returns the length of the vector of the distances between neighboring parts, rounded down. Redis orders the operands
+// of an intersection from the rarest to the most common.
+double Evaluator::distance_of_parts() {
+  if (parts_.size() < 2) return 1;
+  std::ranges::stable_sort(parts_, {}, &Part::documents);
+  double squares = 0;
+  const Positions* previous = nullptr;
+  for (const Part& part : parts_) {
+    if (part.positions.empty()) continue;
+    const double gap = previous == nullptr ? 0 : static_cast<double>(least_distance(*previous, part.positions));
+    squares += gap * gap;
+    previous = &part.positions;
+  }
+  return squares == 0 ? static_cast<double>(parts_.size() - 1) : std::floor(std::sqrt(squares));
 }
 
 double Evaluator::distance(const Document& document, std::size_t field, const Vector& vector, double bound) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -8,6 +9,8 @@
 #include "server/search/clause.h"
 #include "server/search/index_data.h"
 #include "server/search/query.h"
+#include "server/search/scoring.h"
+#include "server/search/term_walk.h"
 
 namespace redraft::search {
 
@@ -18,14 +21,18 @@ class Evaluator {
   // The limit for one document, in units of about one comparison.
   static constexpr std::size_t kWorkMax = 200'000'000;
 
-  // Scores use the statistics that the index has now. Both references must be valid whenever a function is called.
-  Evaluator(const Query& query, const IndexData& index, bool with_scores);
+  // `scoring` is null if every score may be 0. All arguments must be valid whenever a function is called.
+  Evaluator(const Query& query, const IndexData& index, Scoring* scoring);
 
   // Looks up the query's words again. Call it whenever the index has changed, because terms may have been freed.
   void resolve_words();
+  // Tells which terms the pattern of a kText clause matches in the documents below the id `end`.
+  void set_expansion(const Clause& clause, std::vector<TermNumber> terms, DocumentId end);
 
   // Returns the score if the document matches the query, apart from its KNN clause.
   [[nodiscard]] std::optional<double> match(const Document& document);
+  // Returns true if the document matches a clause that has neither terms nor children.
+  [[nodiscard]] bool has_value(const Clause& clause, const Document& document);
   // Returns the distance to the nearest of the document's vectors in a field, or NaN if it has none. A distance above
   // `bound` may be understated, but stays above it.
   [[nodiscard]] double distance(const Document& document, std::size_t field, const Vector& vector, double bound);
@@ -39,11 +46,29 @@ class Evaluator {
 
  private:
   using Positions = std::vector<std::uint64_t>;
+  struct Form : WordForm {
+    TermNumber term = 0;  // 0 if the index does not have it
+    double documents = 0;
+    double rarity = 0;
+  };
+  // A kText clause.
   struct Word {
     const Clause* clause = nullptr;
-    const Term* exact = nullptr;
-    std::vector<const Term*> forms;  // `exact` and the terms with the same stem
-    std::size_t documents = 0;       // how many documents had them when the scan began
+    std::vector<Form> forms;            // of a word
+    std::vector<TermNumber> expansion;  // of a pattern; sorted
+    DocumentId expansion_end = 0;
+  };
+  // The codes of one TEXT field of the document.
+  struct Text {
+    std::size_t field = 0;
+    std::size_t begin = 0;
+    std::size_t end = 0;
+    std::uint64_t position = 0;  // before its first word
+  };
+  // An operand of the root clause that the document matches.
+  struct Part {
+    Positions positions;
+    double documents = 0;  // an estimate of its matches
   };
 
   void collect(const Clause& clause);
@@ -52,27 +77,37 @@ class Evaluator {
   std::optional<double> evaluate(const Clause& clause, Positions* positions);
   std::optional<double> evaluate_and(const Clause& clause, Positions* positions);
   std::optional<double> evaluate_or(const Clause& clause, Positions* positions);
-  std::optional<double> evaluate_text(const Clause& clause, Positions* positions);
-  std::uint64_t position_before(std::size_t field);
-  bool has_value(const Clause& clause);
-  bool has_tag(const Clause& clause);
+  std::optional<double> evaluate_word(const Clause& clause, Positions* positions);
+  std::optional<double> evaluate_pattern(const Clause& clause, Positions* positions);
+  std::optional<double> evaluate_tags(const Clause& clause);
+  // Returns the term's frequency in all fields, or 0 unless one of `fields` has it.
+  double frequency_of(TermNumber term, const std::vector<std::size_t>& fields, Positions* positions);
+  void read_texts();
   bool matches(const Pattern& pattern, const Term& term);
   bool are_close(const std::vector<Positions>& lists, std::size_t slop);
   bool are_close_in_order(const std::vector<Positions>& lists, std::size_t slop);
-  [[nodiscard]] double word_score(double frequency, std::size_t documents) const;
-  double highest_frequency();
+  [[nodiscard]] double score_of(const Clause& clause, const Term& term, double frequency);
+  [[nodiscard]] double estimate_matches(const Clause& clause) const;
+  [[nodiscard]] double distance_of_parts();
 
   const Query& query_;
   const IndexData& index_;
-  bool with_scores_;
-  bool scores_words_ = false;
-  double document_count_;
-  double average_words_;
-  std::vector<Word> words_;  // by Clause::word_number
+  const WordIndex& word_index_;
+  Scoring* scoring_;
+  bool scores_clauses_;
+  const Clause* parted_ = nullptr;  // the root, if the scorer needs the distance between its parts
+  std::vector<Word> words_;         // by Clause::word_number
   std::vector<const Clause*> yielding_;
+
+  // The document that is being matched.
   const Document* document_ = nullptr;
-  Positions field_starts_;  // for `document_`, by field; empty until a clause needs positions
-  std::size_t work_ = 0;    // since `take_steps`
+  bool has_read_texts_ = false;
+  std::vector<WordCode> codes_;
+  std::bitset<1024> may_have_;  // by the numbers of its terms
+  std::vector<Text> texts_;
+  std::vector<Part> parts_;
+
+  std::size_t work_ = 0;  // since `take_steps`
   std::size_t next_yield_ = 0;
   bool exhausted_ = false;
 };

@@ -110,6 +110,7 @@ class QueryExplainer {
     if (clause.stem.empty()) return line(word + attributes_of(clause));
     open(scope + "UNION");
     line(word);
+    if (!clause.sound.empty()) line(scope + "<" + clause.sound + "(expanded)");
     line(scope + "+" + clause.stem + "(expanded)");
     close(attributes_of(clause));
   }

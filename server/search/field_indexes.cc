@@ -33,14 +33,12 @@ FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& se
     : definition_(definition),
       breather_(breather),
       steps_(breather),
-      stop_words_(definition),
-      stemmer_(definition.language),
-      words_(seed, &stemmer_),
+      words_(definition, seed),
       fields_(definition.fields.size()),
       hash_values_(definition.fields.size()) {
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition.fields[i];
-    if (field.kind == FieldKind::kTag) fields_[i].tags = std::make_unique<Dictionary>(seed, nullptr);
+    if (field.kind == FieldKind::kTag) fields_[i].tags = std::make_unique<Dictionary>(seed);
     if (field.kind == FieldKind::kVector) fields_[i].vectors = std::make_unique<VectorStore>(space_of(field));
     if (!definition.is_json()) continue;
     // A path that this release cannot parse makes every document an indexing failure.
@@ -49,7 +47,7 @@ FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& se
 }
 
 std::size_t FieldIndexes::memory() const {
-  std::size_t bytes = words_.memory() + missing_memory_;
+  std::size_t bytes = words_.dictionary().memory() + missing_memory_;
   for (const OfField& field : fields_) {
     bytes += sizeof(OfField) + field.numbers.memory();
     if (field.tags != nullptr) bytes += field.tags->memory();
@@ -58,25 +56,31 @@ std::size_t FieldIndexes::memory() const {
   return bytes;
 }
 
-Document* FieldIndexes::add(Document header, const store::Key& key, std::optional<double> score, std::string& failure) {
+Document* FieldIndexes::add(Document header, const store::Key& key, std::optional<double> score,
+                            const std::optional<std::string>& language, std::string& failure) {
   header_ = header;
   ends_.clear();
   cells_.clear();
+  values_left_ = kDocumentValuesMax;
   vector_bytes_ = 0;
+  words_.begin_document(language ? *language : definition_.language);
   steps_ = store::Steps(breather_);
   definition_.is_json() ? limit_json_work(key.size()) : read_hash(static_cast<const store::Hash&>(*key.object()));
   for (std::size_t i = 0; i < fields_.size(); ++i) {
     const Field& field = definition_.fields[i];
     const Outcome outcome = definition_.is_json() ? add_json_field(i, store::JsonView(key).root()) : add_hash_field(i);
+    if (field.kind == FieldKind::kText) words_.end_field(cells_);
+    if (field.kind == FieldKind::kTag) fields_[i].tags->add_noted(header_.id, steps_);
     ends_.push_back(static_cast<std::uint32_t>(cells_.size()) |
                     (outcome == Outcome::kMissing ? 0 : Document::kPresent));
-    if (outcome == Outcome::kMissing && field.index_missing) fields_[i].missing.add(header_.id, missing_memory_);
+    if (outcome == Outcome::kMissing && field.index_missing) fields_[i].missing.add({header_.id}, missing_memory_);
     if (outcome == Outcome::kUnsuitable || outcome == Outcome::kTooMany) {
       failure = outcome == Outcome::kTooMany ? "Too many values for " : "Invalid value for ";
       failure.append(kind_name(field.kind)).append(" field ").append(quoted_excerpt(field.name));
       break;
     }
   }
+  words_.end_document(header_, steps_);
   if (score && failure.empty()) {
     cells_.push_back({.number = *score});
     ends_.push_back(static_cast<std::uint32_t>(cells_.size()));
@@ -115,6 +119,12 @@ void FieldIndexes::read_hash(const store::Hash& hash) {
 void FieldIndexes::limit_json_work(std::size_t text_size) {
   json_steps_left_ = json_steps_for_key(text_size, fields_.size());
   json_bytes_left_ = 1024 + text_size * kUsesOfValueMax;
+}
+
+bool FieldIndexes::take_values(std::size_t count) {
+  if (values_left_ == 0) return false;
+  charge_steps(values_left_, count);
+  return true;
 }
 
 bool FieldIndexes::take_json_bytes(std::size_t bytes) {
@@ -179,22 +189,10 @@ FieldIndexes::Outcome FieldIndexes::add_json_value(std::size_t field, const json
 FieldIndexes::Outcome FieldIndexes::add_string(std::size_t field, std::string_view value) {
   const Field& options = definition_.fields[field];
   if (options.no_index) return Outcome::kAdded;
-  if (options.kind == FieldKind::kText) return add_words(field, value);
-  return options.kind == FieldKind::kTag ? add_tags(field, value) : add_point(field, value);
-}
-
-FieldIndexes::Outcome FieldIndexes::add_words(std::size_t field, std::string_view text) {
-  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
-  if (cells_.size() > (ends_.empty() ? 0 : ends_.back() & ~Document::kPresent)) cells_.push_back({.term = nullptr});
-  if (text.empty() && definition_.fields[field].index_empty) cells_.push_back({.term = &words_.add("", header_.id)});
-  Tokenizer tokenizer(text, folded_, steps_);
-  for (std::string_view word = tokenizer.next(); !word.empty(); word = tokenizer.next()) {
-    if (stop_words_.contains(word)) continue;
-    if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
-    cells_.push_back({.term = &words_.add(word, header_.id)});
-    ++header_.words;
+  if (options.kind == FieldKind::kText) {
+    return words_.add_text(field, value, values_left_, steps_) ? Outcome::kAdded : Outcome::kTooMany;
   }
-  return Outcome::kAdded;
+  return options.kind == FieldKind::kTag ? add_tags(field, value) : add_point(field, value);
 }
 
 FieldIndexes::Outcome FieldIndexes::add_tags(std::size_t field, std::string_view text) {
@@ -204,9 +202,10 @@ FieldIndexes::Outcome FieldIndexes::add_tags(std::size_t field, std::string_view
     const std::string_view tag = options.separator == 0 ? text : trim_spaces(text.substr(0, end));
     steps_.step(tag.size());
     if (!tag.empty() || options.index_empty) {
-      if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+      if (!take_values(1)) return Outcome::kTooMany;
       const std::string_view stored = options.case_sensitive ? tag : fold_case(tag, folded_, steps_);
-      cells_.push_back({.term = &fields_[field].tags->add(stored, header_.id)});
+      Term& term = fields_[field].tags->intern(stored);
+      if (fields_[field].tags->note(term)) cells_.push_back({.term = &term});
     }
     if (end == std::string_view::npos) return Outcome::kAdded;
     text.remove_prefix(end + 1);
@@ -216,7 +215,7 @@ FieldIndexes::Outcome FieldIndexes::add_tags(std::size_t field, std::string_view
 // A field with NOINDEX keeps its cells for SORTBY.
 FieldIndexes::Outcome FieldIndexes::add_number(std::size_t field, std::optional<double> number) {
   if (!number) return Outcome::kUnsuitable;
-  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+  if (!take_values(1)) return Outcome::kTooMany;
   cells_.push_back({.number = *number});
   if (!definition_.fields[field].no_index) fields_[field].numbers.insert({number_key(*number), header_.id});
   return Outcome::kAdded;
@@ -225,7 +224,7 @@ FieldIndexes::Outcome FieldIndexes::add_number(std::size_t field, std::optional<
 FieldIndexes::Outcome FieldIndexes::add_point(std::size_t field, std::string_view text) {
   const std::optional<GeoPoint> point = GeoPoint::parse(text);
   if (!point) return Outcome::kUnsuitable;
-  if (cells_.size() >= kDocumentValuesMax) return Outcome::kTooMany;
+  if (!take_values(2)) return Outcome::kTooMany;
   cells_.push_back({.number = point->longitude});
   cells_.push_back({.number = point->latitude});
   fields_[field].numbers.insert({point->key(), header_.id});
@@ -235,7 +234,7 @@ FieldIndexes::Outcome FieldIndexes::add_point(std::size_t field, std::string_vie
 FieldIndexes::Outcome FieldIndexes::add_vector(std::size_t field, const std::optional<Vector>& vector) {
   if (!vector) return Outcome::kUnsuitable;
   vector_bytes_ += vector->blocks().size_bytes();
-  if (cells_.size() >= kDocumentValuesMax || vector_bytes_ > kDocumentVectorBytesMax) return Outcome::kTooMany;
+  if (!take_values(1) || vector_bytes_ > kDocumentVectorBytesMax) return Outcome::kTooMany;
   steps_.step(vector->blocks().size_bytes());
   cells_.push_back({.slot = fields_[field].vectors->add(*vector, header_.id)});
   return Outcome::kAdded;
@@ -245,30 +244,21 @@ void FieldIndexes::remove(const Document& document, const DocumentTable& documen
   steps_ = store::Steps(breather_);
   const std::size_t count = std::min<std::size_t>(document.field_count, fields_.size());
   for (std::size_t i = 0; i < count; ++i) remove_field(i, document, documents);
-  if (unused_terms_.empty()) return;
-  for (const auto& [dictionary, term] : unused_terms_) {
-    steps_.step(term->size);
-    dictionary->erase(*term);
-  }
-  unused_terms_.clear();
-  release_if_large(unused_terms_);
+  words_.remove(document, documents, steps_);
 }
 
 void FieldIndexes::remove_field(std::size_t field, const Document& document, const DocumentTable& documents) {
   const Field& options = definition_.fields[field];
   OfField& own = fields_[field];
   if (options.index_missing && !document.has(field)) own.missing.count_removal(documents, missing_memory_);
-  if (options.no_index) return;
+  if (options.no_index || options.kind == FieldKind::kText) return;
   const std::span<const Cell> cells = document.cells(field);
-  if (options.kind == FieldKind::kText || options.kind == FieldKind::kTag) {
-    Dictionary& dictionary = own.tags != nullptr ? *own.tags : words_;
+  if (options.kind == FieldKind::kTag) {
     for (const Cell& cell : cells) {
       steps_.step();
-      if (cell.term != nullptr && dictionary.remove(*cell.term, document.id, documents)) {
-        unused_terms_.emplace_back(&dictionary, cell.term);
-      }
+      own.tags->note(*cell.term);
     }
-    return;
+    return own.tags->remove_noted(documents, steps_);
   }
   for (std::size_t i = 0; i < cells.size(); ++i) {
     steps_.step();

@@ -15,6 +15,7 @@
 #include "server/search/number_tree.h"
 #include "server/search/text.h"
 #include "server/search/vector/vector_store.h"
+#include "server/search/word_index.h"
 #include "server/store/breather.h"
 #include "server/store/packed.h"
 
@@ -44,14 +45,14 @@ class FieldIndexes {
   // All arguments must outlive this object. The seed may change only while there are no documents.
   FieldIndexes(const Definition& definition, const std::uint64_t& seed, store::Breather& breather);
 
-  [[nodiscard]] const Dictionary& words() const { return words_; }
+  [[nodiscard]] const WordIndex& words() const { return words_; }
   [[nodiscard]] const OfField& operator[](std::size_t field) const { return fields_[field]; }
   [[nodiscard]] std::size_t memory() const;
 
   // Indexes the values of a key of the definition's type under the id in `header`, and returns the new document. If a
   // value does not suit its field, the function sets `failure`, and the caller must remove the document again.
   [[nodiscard]] Document* add(Document header, const store::Key& key, std::optional<double> score,
-                              std::string& failure);
+                              const std::optional<std::string>& language, std::string& failure);
   // Removes the values of a document that is not in `documents`.
   void remove(const Document& document, const DocumentTable& documents);
 
@@ -69,10 +70,10 @@ class FieldIndexes {
   void limit_json_work(std::size_t text_size);
   Outcome add_hash_field(std::size_t field);
   Outcome add_json_field(std::size_t field, const json::Value& root);
+  [[nodiscard]] bool take_values(std::size_t count);
   [[nodiscard]] bool take_json_bytes(std::size_t bytes);
   Outcome add_json_value(std::size_t field, const json::Value& value);
   Outcome add_string(std::size_t field, std::string_view value);
-  Outcome add_words(std::size_t field, std::string_view text);
   Outcome add_tags(std::size_t field, std::string_view text);
   Outcome add_number(std::size_t field, std::optional<double> number);
   Outcome add_point(std::size_t field, std::string_view text);
@@ -83,9 +84,7 @@ class FieldIndexes {
   const Definition& definition_;
   store::Breather& breather_;
   store::Steps steps_;
-  StopWords stop_words_;
-  Stemmer stemmer_;
-  Dictionary words_;
+  WordIndex words_;
   std::vector<OfField> fields_;
   std::size_t missing_memory_ = 0;
 
@@ -94,6 +93,7 @@ class FieldIndexes {
   std::vector<std::uint32_t> ends_;
   std::vector<Cell> cells_;
   std::vector<HashValue> hash_values_;
+  std::size_t values_left_ = 0;
   std::size_t vector_bytes_ = 0;
   std::uint64_t json_steps_left_ = 0;  // for the paths of all fields
   std::size_t json_bytes_left_ = 0;    // of the values that they select
@@ -103,7 +103,6 @@ class FieldIndexes {
   std::string folded_;
   std::vector<json::Value> matches_;
   std::vector<double> elements_;
-  std::vector<std::pair<Dictionary*, Term*>> unused_terms_;
 };
 
 }  // namespace redraft::search

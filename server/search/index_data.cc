@@ -38,7 +38,7 @@ void set_validity(Document& header, const store::Store& store, const store::Key&
 
 KeyRules rules_of(const Definition& definition) {
   Result<KeyRules> rules = KeyRules::make(definition);
-  ensure(rules.ok(), "the FILTER and the SCORE_FIELD of an index were checked by parse_create");
+  ensure(rules.ok(), "the rules of an index were checked by parse_create");
   return *std::move(rules);
 }
 
@@ -98,7 +98,8 @@ Document* IndexData::describe(const store::Store& store, const store::Key& key) 
   header.id = next_id_++;
   if (header.state == Document::State::kIndexed) {
     std::string failure;
-    Document* document = fields_.add(header, key, rules_.score(key, breather_), failure);
+    Document* document =
+        fields_.add(header, key, rules_.score(key, breather_), rules_.language(key, breather_), failure);
     if (failure.empty()) return document;
     fields_.remove(*document, documents_);
     Document::destroy(document);
@@ -114,7 +115,7 @@ void IndexData::enter(Document* document) {
   document_bytes_ += document->memory() + kNameEntryBytes;
   if (document->state == Document::State::kIndexed) ++counts_.indexed;
   if (document->state == Document::State::kFailed) ++counts_.failed;
-  counts_.words += document->words;
+  counts_.length += document->length;
   if (const std::uint64_t from = document->valid_from_ms; from != 0) {
     by_valid_from_.emplace_hint(by_valid_from_.end(), std::pair(from, document->id), document);
   }
@@ -130,7 +131,7 @@ void IndexData::retire(Document* document) {
   document_bytes_ -= document->memory() + kNameEntryBytes;
   if (document->state == Document::State::kIndexed) --counts_.indexed;
   if (document->state == Document::State::kFailed) --counts_.failed;
-  counts_.words -= document->words;
+  counts_.length -= document->length;
   if (document->valid_from_ms != 0) by_valid_from_.erase({document->valid_from_ms, document->id});
   if (document->valid_until_ms != 0) by_valid_until_.erase({document->valid_until_ms, document->id});
   fields_.remove(*document, documents_);
@@ -174,7 +175,8 @@ bool IndexData::follow_clock(const store::Store& store, std::size_t& steps, Docu
     } else if (steps == 0 && !is_first) {
       return false;
     } else {
-      charge_steps(steps, 20 + 4 * invalid->cell_count());
+      charge_steps(
+          steps, 20 + 4 * (invalid->cell_count() + std::min<std::size_t>(invalid->length, 8 * invalid->cell_count())));
     }
     const std::string name(invalid->name());
     update(store, name, store.peek(0, name));

@@ -36,7 +36,7 @@ class IndexData {
   struct Counts {
     std::uint64_t indexed = 0;
     std::uint64_t failed = 0;
-    std::uint64_t words = 0;  // in the indexed documents
+    std::uint64_t length = 0;  // of the indexed documents
   };
   struct Failure {
     std::string key;

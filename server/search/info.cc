@@ -38,8 +38,8 @@ class InfoScan final : public Scan {
     IndexTotals totals{.documents = data.counts().indexed,
                        .failures = data.counts().failed,
                        .last_id = data.next_id() - 1,
-                       .terms = fields.words().sorted().size(),
-                       .records = fields.words().records(),
+                       .terms = fields.words().dictionary().sorted().size(),
+                       .records = fields.words().dictionary().records(),
                        .document_bytes = data.document_memory()};
     for (std::size_t i = 0; i < data.definition().fields.size(); ++i) {
       if (fields[i].tags != nullptr) totals.records += fields[i].tags->records();
@@ -156,6 +156,7 @@ void write_index_definition(resp::Writer& reply, const Definition& definition) {
   map.list("prefixes", definition.prefixes);
   if (definition.filter) map.key("filter").bulk(*definition.filter);
   if (definition.language != "english") map.key("default_language").bulk(definition.language);
+  if (definition.language_field) map.key("language_field").bulk(*definition.language_field);
   map.key("default_score").number(definition.score);
   if (definition.score_field) map.key("score_field").bulk(*definition.score_field);
 }

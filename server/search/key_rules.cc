@@ -34,10 +34,12 @@ LoadWork work_for(const store::Key& key, store::Breather& breather) {
 Result<KeyRules> KeyRules::make(const Definition& definition, regex::Engine engine) {
   KeyRules rules;
   rules.default_score_ = definition.score;
-  if (definition.score_field) {
-    Result<Loader> loader = Loader::make(definition, *definition.score_field, 2);
+  for (const auto& [name, target] : {std::pair(&definition.score_field, &rules.score_loader_),
+                                     std::pair(&definition.language_field, &rules.language_loader_)}) {
+    if (!*name) continue;
+    Result<Loader> loader = Loader::make(definition, **name, 2);
     if (!loader) return loader.error();
-    rules.score_loader_ = *std::move(loader);
+    *target = *std::move(loader);
   }
   if (Status status = rules.compile_filter(definition, engine); !status) return status.error();
   return rules;
@@ -98,6 +100,15 @@ std::optional<double> KeyRules::score(const store::Key& key, store::Breather& br
   LoadWork work = work_for(key, breather);
   const double score = parse_number(score_loader_->load_first(key, &work).value_or("")).value_or(-1);
   return score >= 0 && score <= kKeyScoreMax ? score : default_score_;
+}
+
+std::optional<std::string> KeyRules::language(const store::Key& key, store::Breather& breather) const {
+  if (!language_loader_) return std::nullopt;
+  LoadWork work = work_for(key, breather);
+  const std::optional<std::string> name = language_loader_->load_first(key, &work);
+  if (!name) return std::nullopt;
+  Result<std::string> language = parse_language(*name);
+  return language ? std::optional(*std::move(language)) : std::nullopt;
 }
 
 }  // namespace redraft::search

@@ -16,8 +16,8 @@ namespace redraft::search {
 inline constexpr std::size_t kFilterBytesMax = 16'384;
 inline constexpr std::size_t kFilterPropertiesMax = 64;
 
-// The FILTER and the SCORE_FIELD of a definition. FT.DROPINDEX deletes the keys that pass the filter, so a verdict
-// depends only on the key and the definition, and is the same on every node.
+// The FILTER, the SCORE_FIELD and the LANGUAGE_FIELD of a definition. FT.DROPINDEX deletes the keys that pass the
+// filter, so a verdict depends only on the key and the definition, and is the same on every node.
 class KeyRules {
  public:
   enum class Verdict : std::uint8_t { kPasses, kFails, kTooCostly };
@@ -26,11 +26,13 @@ class KeyRules {
   [[nodiscard]] static Result<KeyRules> make(const Definition& definition,
                                              regex::Engine engine = regex::Engine::kMatcher);
 
-  // Both functions require a key of the definition's type. Every key passes if there is no filter. With
+  // These functions require a key of the definition's type. Every key passes if there is no filter. With
   // `also_in_redis`, the key must pass by Redis's stricter rules for missing values too.
   [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather, bool also_in_redis = false) const;
   // Returns nothing if there is no SCORE_FIELD, and the definition's score if the key has no valid one.
   [[nodiscard]] std::optional<double> score(const store::Key& key, store::Breather& breather) const;
+  // Returns nothing unless the key's LANGUAGE_FIELD names a supported language.
+  [[nodiscard]] std::optional<std::string> language(const store::Key& key, store::Breather& breather) const;
 
  private:
   struct Property {
@@ -43,6 +45,7 @@ class KeyRules {
   std::optional<aggregate::Expression> filter_;
   std::vector<Property> properties_;  // in the order of the filter's slots
   std::optional<Loader> score_loader_;
+  std::optional<Loader> language_loader_;
   double default_score_ = 1;
 };
 

@@ -13,6 +13,7 @@
 #include "server/search/evaluator.h"
 #include "server/search/index.h"
 #include "server/search/index_data.h"
+#include "server/search/sieve.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {
@@ -37,7 +38,8 @@ class Matcher::State {
     steps_ = std::max(steps, least_steps);
     if (log_ == nullptr) {
       log_ = index.open_log();
-      evaluator_.emplace(query_, index, with_scores_);
+      if (with_scores_) scoring_.emplace(query_, index);
+      evaluator_.emplace(query_, index, scoring_ ? &*scoring_ : nullptr);
       begin_pass();
     } else {
       evaluator_->resolve_words();
@@ -57,14 +59,16 @@ class Matcher::State {
     radius_ = std::numeric_limits<double>::infinity();
     writes_in_pass_ = 0;
     writes_max_ = index_->counts().indexed;
+    sieve_ = nullptr;
     if (nearest_ && query_.nearest->count == 0) return;
     if (nearest_ && plan.cost > index_->counts().indexed / 4 * 3) {
       // Reading all vectors in memory order is faster than finding most of them through their documents.
       source_ = open_vector_source(*index_->fields()[query_.nearest->field].vectors, *query_.nearest->vector, radius_);
-    } else if (plan.needs_all) {
-      next_later_ = 0;
     } else {
-      unread_ = std::move(plan.sources);
+      auto sieve =
+          std::make_unique<Sieve>(query_, *index_, std::move(plan), *evaluator_, scoring_ ? &*scoring_ : nullptr);
+      sieve_ = sieve.get();
+      source_ = std::move(sieve);
     }
   }
 
@@ -81,28 +85,31 @@ class Matcher::State {
     // Writes can add terms and numbers ahead of a source as fast as it advances. Once there were as many writes as
     // documents, the pass gives up its sources and tests all documents, which always ends.
     writes_in_pass_ += new_ids;
-    if (writes_in_pass_ > writes_max_ && (source_ != nullptr || !unread_.empty())) {
-      source_.reset();
-      unread_.clear();
+    if (writes_in_pass_ > writes_max_ && source_ != nullptr && (sieve_ == nullptr || !sieve_->is_prepared())) {
+      end_source();
       next_later_ = 0;
     }
-    for (; steps_ > 0 && !evaluator_->is_exhausted(); charge_steps(steps_, 1)) {
+    while (steps_ > 0 && !evaluator_->is_exhausted()) {
       if (next_candidate_ < candidates_.size()) {
-        if (const Document* document = index_->documents().find(candidates_[next_candidate_++])) test(*document);
+        test_candidate(candidates_[next_candidate_++]);
+        charge_steps(steps_, next_candidate_ % 4 == 0 ? 1 : 0);
         continue;
       }
-      if (source_ == nullptr) {
-        if (unread_.empty()) return true;
-        source_ = open_source(*unread_.back(), *index_);
-        unread_.pop_back();
-      }
+      if (source_ == nullptr) return true;
       candidates_.clear();
       next_candidate_ = 0;
-      if (!source_->read(candidates_, steps_)) source_.reset();
+      if (!source_->read(candidates_, steps_)) end_source();
+      charge_steps(steps_, 1);
+      if (sieve_ != nullptr) continue;
       std::erase_if(candidates_, [&](DocumentId id) { return id >= pass_end_; });
       for (const DocumentId id : candidates_) __builtin_prefetch(index_->documents().find(id));
     }
     return false;
+  }
+
+  void end_source() {
+    sieve_ = nullptr;
+    source_.reset();
   }
 
   // Tests more documents than were added since the previous slice, so that the rest shrinks.
@@ -112,34 +119,55 @@ class Matcher::State {
       if (document == nullptr) return true;
       if (steps_ == 0 && tested > new_ids) break;
       next_later_ = document->id + 1;
-      test(*document);
+      test(*document, false);
     }
     return false;
   }
 
-  void test(const Document& document) {
-    if (document.state == Document::State::kIndexed) nearest_ ? test_for_nearest(document) : test_for_sink(document);
+  void test_candidate(DocumentId id) {
+    const Document* document = index_->documents().find(id);
+    if (document == nullptr) return;
+    if (sieve_ == nullptr) return test(*document, false);
+    const Sieve::Verdict verdict = sieve_->verdict_of(id);
+    if (!nearest_ && verdict.matches &&
+        sink_->counts_only(scoring_ ? scoring_->finish(verdict.score_max, *document) : 0)) {
+      return hits_.insert(id);
+    }
+    test(*document, verdict.matches);
+  }
+
+  // With `matches`, the document is known to match.
+  void test(const Document& document, bool matches) {
+    if (document.state == Document::State::kIndexed) {
+      nearest_ ? test_for_nearest(document, matches) : test_for_sink(document, matches);
+    }
     charge_steps(steps_, 2 + evaluator_->take_steps());
   }
 
-  void test_for_sink(const Document& document) {
+  std::optional<double> score_of(const Document& document, bool matches) {
+    return matches && !scoring_ ? 0 : evaluator_->match(document);
+  }
+
+  void test_for_sink(const Document& document, bool matches) {
     if (hits_.contains(document.id)) return;
-    const std::optional<double> score = evaluator_->match(document);
+    const std::optional<double> score = score_of(document, matches);
     if (!score) return;
     evaluator_->yield_distances(document, distances_);
     hits_.insert(document.id);
     charge_steps(steps_, sink_->add({document.id, document.name(), *score, distances_, &document}));
   }
 
-  void test_for_nearest(const Document& document) {
+  // A document that is known to match needs its score only if it is near enough.
+  void test_for_nearest(const Document& document, bool matches) {
     if (query_.nearest->count == 0 || nearest_->contains(document.id)) return;
-    const std::optional<double> score = evaluator_->match(document);
+    std::optional<double> score = matches ? 0 : evaluator_->match(document);
     if (!score) return;
     distances_[0] = evaluator_->distance(document, query_.nearest->field, *query_.nearest->vector, radius_);
     const Rank rank{.number = distances_[0], .key = document.name()};
     if (std::isnan(rank.number) || !nearest_->admits(rank)) return;
+    if (matches) score = score_of(document, matches);
     evaluator_->yield_distances(document, distances_);
-    nearest_->add(rank, document.id, *score, distances_);
+    nearest_->add(rank, document.id, score.value_or(0), distances_);
     radius_ = nearest_->cutoff_number();
     charge_steps(steps_, 10);
   }
@@ -175,13 +203,14 @@ class Matcher::State {
   double radius_ = 0;                // no document beyond it can enter `nearest_`
   DocumentIdSet hits_;               // what the sink has
   std::shared_ptr<ChangeLog> log_;
+  std::optional<Scoring> scoring_;
   std::optional<Evaluator> evaluator_;
   DocumentId seen_id_ = 0;
 
   // The pass.
   DocumentId pass_end_ = 0;
-  std::vector<const Clause*> unread_;
   std::unique_ptr<CandidateSource> source_;
+  const Sieve* sieve_ = nullptr;  // `source_`, if that is a sieve
   std::vector<DocumentId> candidates_;
   std::size_t next_candidate_ = 0;
   DocumentId next_later_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/search/syntax.h"
+#include "server/search/term_walk.h"
 
 namespace redraft::search {
 namespace {
@@ -65,13 +66,13 @@ class CandidatePlanner {
     if (clause.kind == Clause::Kind::kRange || clause.kind == Clause::Kind::kCircle) return count_keys(clause, bound);
     const Dictionary& dictionary = dictionary_of(clause, index_);
     std::size_t cost = count_values(clause.values, dictionary);
-    for (const Pattern& pattern : clause.patterns) {
-      if (pattern.kind != Pattern::Kind::kExact) {
-        cost += count_matches(pattern, dictionary, bound);
-        continue;
+    if (clause.is_word()) {
+      for (const WordForm& form : forms_of(clause)) {
+        if (const Term* term = dictionary.find(form.text)) cost += term->postings.size();
       }
-      for (const Term* term : forms_of(clause, index_)) cost += term->postings.size();
+      return std::min(cost, documents_);
     }
+    for (const Pattern& pattern : clause.patterns) cost += count_matches(pattern, dictionary, bound);
     return cost;
   }
 
@@ -129,19 +130,6 @@ CandidatePlan plan_candidates(const Clause& root, const IndexData& index) {
 std::vector<KeyRange> key_ranges_of(const Clause& clause) {
   if (clause.kind == Clause::Kind::kCircle) return clause.circle.key_ranges();
   return {{number_key(clause.min), number_key(clause.max)}};
-}
-
-const Dictionary& dictionary_of(const Clause& clause, const IndexData& index) {
-  return clause.kind == Clause::Kind::kTags ? *index.fields()[clause.field].tags : index.fields().words();
-}
-
-std::vector<const Term*> forms_of(const Clause& clause, const IndexData& index) {
-  const Dictionary& words = index.fields().words();
-  std::vector<const Term*> forms;
-  if (!clause.stem.empty()) words.find_by_stem(clause.stem, forms);
-  const Term* exact = words.find(clause.patterns[0].text);
-  if (exact != nullptr && std::ranges::count(forms, exact) == 0) forms.push_back(exact);
-  return forms;
 }
 
 }  // namespace redraft::search

@@ -22,9 +22,5 @@ struct CandidatePlan {
 
 // Returns the ranges that a kRange or kCircle clause reads from its field's NumberTree.
 [[nodiscard]] std::vector<KeyRange> key_ranges_of(const Clause& clause);
-// Returns the dictionary of a kText or kTags clause.
-[[nodiscard]] const Dictionary& dictionary_of(const Clause& clause, const IndexData& index);
-// Returns the terms that a kText clause matches, if its pattern is kExact.
-[[nodiscard]] std::vector<const Term*> forms_of(const Clause& clause, const IndexData& index);
 
 }  // namespace redraft::search

@@ -22,7 +22,7 @@ inline constexpr std::size_t kQueryClausesMax = 4096;  // a list of tags is one 
 inline constexpr std::size_t kQueryValuesMax = 100'000;  // for tags, for INKEYS and for PARAMS
 inline constexpr std::size_t kResultsMax = 1'000'000;    // for LIMIT and KNN
 
-enum class Scorer : std::uint8_t { kBm25, kBm25Tanh, kTfIdf, kTfIdfByLength, kDisMax, kDocumentScore };
+enum class Scorer : std::uint8_t { kBm25, kBm25Tanh, kLegacyBm25, kTfIdf, kTfIdfByLength, kDisMax, kDocumentScore };
 
 // The options that FT.SEARCH and FT.AGGREGATE have in common, and those of FT.SEARCH that restrict the matches.
 struct QueryOptions {
@@ -46,6 +46,7 @@ struct QueryOptions {
 [[nodiscard]] Result<bool> parse_query_option(Arguments arguments, std::size_t& at, QueryOptions& options);
 
 struct Clause;
+struct Statistics;
 class Vector;
 
 // The part of a query after `=>[KNN`.
@@ -64,6 +65,9 @@ struct Query {
   std::vector<std::string> distance_names;
   Scorer scorer = Scorer::kBm25;
   double tanh_factor = 4;
+  std::shared_ptr<const Statistics> statistics;  // of all shards; if it is null, scores use those of the index
+
+  [[nodiscard]] bool uses_statistics() const { return scorer != Scorer::kDisMax && scorer != Scorer::kDocumentScore; }
 };
 
 [[nodiscard]] Result<Query> parse_query(const Definition& definition, std::string_view text,

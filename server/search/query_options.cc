@@ -8,7 +8,7 @@ namespace redraft::search {
 namespace {
 
 constexpr std::array<std::pair<std::string_view, Scorer>, 7> kScorers = {{{"BM25STD", Scorer::kBm25},
-                                                                          {"BM25", Scorer::kBm25},
+                                                                          {"BM25", Scorer::kLegacyBm25},
                                                                           {"BM25STD.TANH", Scorer::kBm25Tanh},
                                                                           {"TFIDF", Scorer::kTfIdf},
                                                                           {"TFIDF.DOCNORM", Scorer::kTfIdfByLength},

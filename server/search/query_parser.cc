@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/search/clause.h"
+#include "server/search/phonetic.h"
 #include "server/search/query.h"
 #include "server/search/query_text.h"
 #include "server/search/syntax.h"
@@ -62,17 +63,21 @@ class QueryParser {
   struct Scope {
     std::vector<std::size_t> fields;
     std::shared_ptr<const std::vector<std::size_t>> text_fields;  // those that words can match
+    std::shared_ptr<const std::vector<std::size_t>> stem_fields;  // those that stems can match
     std::size_t offset = 0;
     bool is_named = false;
   };
 
   [[nodiscard]] Scope make_scope(std::vector<std::size_t> fields, std::size_t offset, bool is_named) const {
-    std::vector<std::size_t> text_fields;
+    auto text_fields = std::make_shared<std::vector<std::size_t>>();
+    auto stem_fields = std::make_shared<std::vector<std::size_t>>();
     for (const std::size_t i : fields) {
       const Field& field = definition_.fields[i];
-      if (field.kind == FieldKind::kText && !field.no_index) text_fields.push_back(i);
+      if (field.kind != FieldKind::kText || field.no_index) continue;
+      text_fields->push_back(i);
+      if (!field.no_stem || !is_named) stem_fields->push_back(i);
     }
-    return {std::move(fields), std::make_shared<std::vector<std::size_t>>(std::move(text_fields)), offset, is_named};
+    return {std::move(fields), std::move(text_fields), std::move(stem_fields), offset, is_named};
   }
 
   [[nodiscard]] bool is_legacy() const { return options_.dialect == 1; }
@@ -349,11 +354,18 @@ class QueryParser {
     if (word.empty()) return empty_text_clause(scope);
     if (is_stop_word(word)) return std::nullopt;
     Clause clause = text_clause(scope, {Pattern::Kind::kExact, word});
-    if (!options_.verbatim) {
+    if (!options_.verbatim && !scope.stem_fields->empty()) {
       if (!stemmer_) stemmer_.emplace(options_.language.empty() ? definition_.language : options_.language);
       clause.stem = stemmer_->stem(word);
+      clause.stem_fields = scope.stem_fields;
+      if (has_phonetic_field(clause)) clause.sound = double_metaphone(word);
     }
     return clause;
+  }
+
+  [[nodiscard]] bool has_phonetic_field(const Clause& word) const {
+    return std::ranges::any_of(*word.text_fields,
+                               [&](std::size_t i) { return !definition_.fields[i].phonetic.empty(); });
   }
 
   Parsed parse_phrase(const Scope& scope) {
@@ -432,8 +444,11 @@ class QueryParser {
       return is_true || is_false;
     }
     if (is_word(name, "phonetic")) {
-      if (is_true) text_.fail(unsupported_feature("PHONETIC"));
-      return is_false;
+      if (!clause.stem.empty() && !has_phonetic_field(clause)) {
+        text_.fail(invalid_input("field does not support phonetics"));
+      }
+      if (is_false) clause.sound.clear();
+      return is_true || is_false;
     }
     if (clause.kind != Clause::Kind::kVectorRange) return false;
     if (!is_word(name, "yield_distance_as")) return !find_word(name, kIgnoredVectorAttributes).empty();

@@ -43,6 +43,8 @@ void for_each_index(const store::Store& store,
 // Fails for a command that would delete the documents of an index with SKIPINITIALSCAN. Redis keeps the keys that have
 // not changed since such an index was created, and the store does not know which those are.
 [[nodiscard]] Status check_documents_known(const store::Store& store, std::span<const std::string_view> command);
+// Refuses an FT.CREATE or FT.ALTER with an option that a cluster at this feature level does not have.
+[[nodiscard]] Status check_level(const store::Store& store, std::span<const std::string_view> command, unsigned level);
 
 // `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
 // `check_change` returns what `change_registry` would. A failed change changes nothing. Neither deletes any key.

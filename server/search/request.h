@@ -19,6 +19,7 @@ namespace redraft::search {
 
 struct Definition;
 class Index;
+struct Query;
 
 // A read of an index runs in two phases, each in slices of bounded work. Every shard scans its own index and produces a
 // partial result. One node then merges the partial results into the reply. A cluster of one shard does the same with a
@@ -71,6 +72,8 @@ class Request {
   virtual ~Request() = default;
   // Call it before any scan or merge begins.
   virtual void limit_memory(MemoryMax /*max*/) {}
+  // Returns the query if the reply depends on its scores, so that the caller can set its statistics before any scan.
+  [[nodiscard]] virtual Query* scored_query() { return nullptr; }
   [[nodiscard]] virtual std::unique_ptr<Scan> begin_scan() const = 0;
   // As `begin_scan`, if the merge will get no other partial result. The scan can then skip the rows before the page.
   [[nodiscard]] virtual std::unique_ptr<Scan> begin_sole_scan() const { return begin_scan(); }

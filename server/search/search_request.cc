@@ -17,6 +17,7 @@ class SearchRequest final : public Request {
  public:
   explicit SearchRequest(SearchCommand command) : command_(std::move(command)) {}
   void limit_memory(MemoryMax max) override { command_.memory_max = max; }
+  [[nodiscard]] Query* scored_query() override { return command_.needs_scores() ? &command_.query : nullptr; }
   [[nodiscard]] std::unique_ptr<Scan> begin_scan() const override { return begin_search_scan(command_, false); }
   [[nodiscard]] std::unique_ptr<Scan> begin_sole_scan() const override { return begin_search_scan(command_, true); }
   [[nodiscard]] std::unique_ptr<Merge> begin_merge(std::vector<std::string> results) const override {

@@ -46,6 +46,8 @@ struct SearchCommand {
   bool with_scores = false;
   bool with_payloads = false;
   bool with_sort_keys = false;
+
+  [[nodiscard]] bool needs_scores() const { return limit > 0 && (with_scores || sort_by == SortBy::kScore); }
 };
 
 // `arguments` are the whole command, with at least an index and a query.

@@ -71,8 +71,7 @@ class SearchScan final : public Scan, private HitSink {
 
  private:
   void restart() {
-    const bool needs_scores = command_.with_scores || command_.sort_by == SearchCommand::SortBy::kScore;
-    matcher_.emplace(command_.query, count_ > 0 && needs_scores);
+    matcher_.emplace(command_.query, count_ > 0 && command_.needs_scores());
     best_.emplace(command_.order, offset_, count_, spare_);
     total_ = 0;
   }
@@ -87,6 +86,13 @@ class SearchScan final : public Scan, private HitSink {
     best_->add(rank, hit.id, hit.score, {hit.distances.begin(), hit.distances.end()});
     check_size(0);
     return work_.steps + 10;
+  }
+
+  bool counts_only(double score_max) override {
+    const bool is_by_score = command_.sort_by == SearchCommand::SortBy::kScore;
+    if (count_ > 0 && !(is_by_score && best_->has_cutoff() && score_max < best_->cutoff_number())) return false;
+    ++total_;
+    return true;
   }
 
   void remove(DocumentId id) override {

@@ -105,21 +105,36 @@ bool matches_wildcard(std::string_view pattern, std::string_view word, std::size
   return pattern.find_first_not_of('*', in_pattern) == std::string_view::npos;
 }
 
-bool is_within_distance(std::string_view pattern, std::string_view word, std::size_t distance, std::size_t& work) {
-  if (std::max(pattern.size(), word.size()) - std::min(pattern.size(), word.size()) > 4 * distance) return false;
+// Requires that no word which begins with `start` is near the pattern, and that `start` is valid UTF-8. Another last
+// character can only do better if the pattern has it.
+std::string first_text_after(std::string_view start, std::string_view pattern) {
+  std::string next(start);
+  if (!is_ascii(start.back())) return next.append(1, '\xff');
+  auto byte = std::uint8_t{0xff};
+  for (const char c : pattern) {
+    if (static_cast<std::uint8_t>(c) > start.back()) byte = std::min(byte, static_cast<std::uint8_t>(c));
+  }
+  next.back() = static_cast<char>(byte);
+  return next;
+}
+
+bool is_within_distance(const std::string_view pattern, const std::string_view word, std::size_t distance,
+                        std::size_t& work, std::string* next_possible) {
   // Only the first `columns` + 1 elements of these arrays are used.
   std::array<std::int32_t, Pattern::kBytesMax> codes;
   std::array<std::size_t, Pattern::kBytesMax + 1> row;
   std::size_t columns = 0;
-  for (row[0] = 0; !pattern.empty(); ++columns) {
-    const Character character = first_character(pattern);
-    pattern.remove_prefix(character.size);
+  row[0] = 0;
+  for (std::string_view rest = pattern; !rest.empty(); ++columns) {
+    const Character character = first_character(rest);
+    rest.remove_prefix(character.size);
     codes[columns] = character.code;
     row[columns + 1] = columns + 1;
   }
-  while (!word.empty()) {
-    const Character character = first_character(word);
-    word.remove_prefix(character.size);
+  for (std::size_t size = 0; size < word.size();) {
+    const Character character = first_character(word.substr(size));
+    size += character.size;
+    if (character.code < 0) next_possible = nullptr;
     std::size_t diagonal = row[0]++;
     std::size_t least = row[0];
     for (std::size_t i = 0; i < columns; ++i) {
@@ -129,7 +144,9 @@ bool is_within_distance(std::string_view pattern, std::string_view word, std::si
       least = std::min(least, row[i + 1]);
     }
     work += columns;
-    if (least > distance) return false;
+    if (least <= distance) continue;
+    if (next_possible != nullptr) *next_possible = first_text_after(word.substr(0, size), pattern);
+    return false;
   }
   return row[columns] <= distance;
 }
@@ -224,7 +241,7 @@ Stemmer::Stemmer(const std::string& language)
 
 std::string_view Stemmer::stem(std::string_view word) {
   // An older library may lack the language. No language has a suffix that ends with a digit.
-  if (stemmer_ == nullptr || word.size() < 4 || word.size() > 128) return word;
+  if (stemmer_ == nullptr || word.empty() || word.size() > 128) return word;
   if (word.back() >= '0' && word.back() <= '9') return word;
   for (std::string_view rest = word; !rest.empty();) {
     const Character character = first_character(rest);
@@ -244,10 +261,11 @@ std::string_view Pattern::fixed_start() const {
   return std::string_view(text).substr(0, kind == Kind::kWildcard ? text.find_first_of("*?\\") : text.size());
 }
 
-bool Pattern::matches(std::string_view word, std::size_t& work, std::size_t work_max) const {
+bool Pattern::matches(std::string_view word, std::size_t& work, std::size_t work_max,
+                      std::string* next_possible) const {
   work += 4;
   if (kind == Kind::kWildcard) return matches_wildcard(text, word, work, work_max);
-  if (kind == Kind::kFuzzy) return is_within_distance(text, word, distance, work);
+  if (kind == Kind::kFuzzy) return is_within_distance(text, word, distance, work, next_possible);
   work += std::min(text.size(), word.size()) / 16;
   return kind == Kind::kExact ? word == text : word.starts_with(text);
 }

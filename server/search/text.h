@@ -61,7 +61,7 @@ class StopWords {
 class Stemmer {
  public:
   explicit Stemmer(const std::string& language);
-  // Returns the word itself if it is shorter than 4 bytes or has no stem. The view is valid until the next call.
+  // Returns the word itself if it has no stem. The view is valid until the next call.
   [[nodiscard]] std::string_view stem(std::string_view word);
 
  private:
@@ -81,7 +81,9 @@ struct Pattern {
   // Returns the bytes with which every match begins.
   [[nodiscard]] std::string_view fixed_start() const;
   // Adds about one to `work` for each byte that it compares. Gives up, with no match, if `work` exceeds `work_max`.
-  [[nodiscard]] bool matches(std::string_view word, std::size_t& work, std::size_t work_max) const;
+  // It may set `next_possible` to a text such that no word between `word` and that text matches.
+  [[nodiscard]] bool matches(std::string_view word, std::size_t& work, std::size_t work_max,
+                             std::string* next_possible = nullptr) const;
 };
 
 // Returns the kWildcard pattern that matches only `literal`.

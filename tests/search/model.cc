@@ -175,18 +175,23 @@ ModelQuery Model::random_word_query() {
   const std::size_t form = random_.below(std::size_t{8});
   const Words texts = {part + "*", std::string("*").append(end), std::string("%").append(word).append("%"),
                        std::string("\"").append(word).append("\"")};
+  const std::string scope = fields.size() == 1 ? std::string("@").append(fields[0]).append(":") : pick({"", "@t|u:"});
+  // `found` is a word, or a stem with a plus sign in front, which patterns match as they do in Redis.
   const auto accepts = [=, this](const std::string& field, const std::string& found) {
     if (form == 0) return found.starts_with(part);
     if (form == 1) return found.ends_with(end);
     if (form == 2) return edits_between(word, found, 1) <= 1;
-    return found == word || (form > 3 && (field == "t" || stems_u_) && kVocabulary.at(found) == kVocabulary.at(word));
+    const std::string& stem = kVocabulary.at(word);
+    const bool matches_stems = form > 3 && (field == "t" || stems_u_ || scope.empty());
+    return found == word || (matches_stems && (found == stem || found == "+" + stem));
   };
-  const std::string scope = fields.size() == 1 ? std::string("@").append(fields[0]).append(":") : pick({"", "@t|u:"});
   return {scope + (form < texts.size() ? texts[form] : word), [=, this](const ModelValues& values) {
             for (const std::string& field : fields) {
               for (const std::string& text : values_in(values, field)) {
                 for (const std::string& found : words_in(text, has_stop_words_)) {
-                  if (accepts(field, found)) return true;
+                  const std::string& stem = kVocabulary.at(found);
+                  const bool has_stem = (field == "t" || stems_u_) && stem != found;
+                  if (accepts(field, found) || (has_stem && accepts(field, "+" + stem))) return true;
                 }
               }
             }

@@ -152,10 +152,11 @@ TEST(Scores, FollowTheFormulas) {
     return ::testing::ElementsAre(::testing::DoubleNear(first, 1e-9), ::testing::DoubleNear(second, 1e-9));
   };
   const double rarity = std::log(1 + 1.5 / 2.5);
-  EXPECT_THAT(scores("red", "BM25STD"), near(rarity * 4 * 2.2 / 5.2, rarity * 2.2 / (1 + 1.2 * (0.25 + 1.25))));
+  EXPECT_THAT(scores("red", "BM25STD"), near(rarity * 4 * 2.2 / (4 + 1.2 * (0.25 + 0.75 * 6 / 4)),
+                                             rarity * 2.2 / (1 + 1.2 * (0.25 + 0.75 * 5 / 4))));
   const std::vector<double> plain = scores("red", "BM25STD");
   EXPECT_THAT(scores("red", "BM25STD.TANH"), near(std::tanh(plain.at(0) / 4), std::tanh(plain.at(1) / 4)));
-  EXPECT_THAT(scores("red", "TFIDF"), near(std::log2(2.5), std::log2(2.5) / 3));
+  EXPECT_THAT(scores("red", "TFIDF"), near(1, 1.0 / 3));
   EXPECT_THAT(scores("red=>{$weight: 3}", "DISMAX"), near(12, 3));
   EXPECT_EQ(rig.search("red ~dog", "NOCONTENT"), "[2 b a]");
 }

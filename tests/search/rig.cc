@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "server/search/query.h"
+#include "server/search/statistics.h"
 #include "server/store/json.h"
 
 namespace redraft::search::testing {
@@ -111,7 +113,7 @@ void Rig::free_expired() {
   }
 }
 
-Result<std::string> Rig::scan(const Request& request, std::size_t shard) {
+Result<std::string> Rig::scan(const Request& request, std::size_t shard, bool is_search) {
   store::Store& store = shards_[shard]->store;
   const std::unique_ptr<Scan> running = shards_.size() == 1 ? request.begin_sole_scan() : request.begin_scan();
   for (;;) {
@@ -123,7 +125,7 @@ Result<std::string> Rig::scan(const Request& request, std::size_t shard) {
     if (*progress == Progress::kDone) break;
     if (between_slices) between_slices();
   }
-  if (after_scan) after_scan(shard);
+  if (after_scan && is_search) after_scan(shard);
   while (running->encode(steps) == Progress::kMore) {
     if (while_encoding) while_encoding();
   }
@@ -134,9 +136,17 @@ Status Rig::answer(const Words& command, resp::Writer& reply) {
   const auto parse = command[0] == "FT.SEARCH" ? parse_search : command[0] == "FT.INFO" ? parse_info : parse_tag_values;
   const Result<std::unique_ptr<Request>> request = parse(index().definition(), views_of(command));
   if (!request) return request.error();
+  if (Query* query = (*request)->scored_query(); query != nullptr && shards_.size() > 1) {
+    const auto gathering = request_statistics(*parse(index().definition(), views_of(command)));
+    auto statistics = std::make_shared<Statistics>();
+    for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
+      ensure(statistics->add(*scan(*gathering, shard, false)), "a shard's statistics are well-formed");
+    }
+    query->statistics = std::move(statistics);
+  }
   Words results;
   for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
-    Result<std::string> result = scan(**request, shard);
+    Result<std::string> result = scan(**request, shard, true);
     if (!result) return result.error();
     results.push_back(*std::move(result));
   }

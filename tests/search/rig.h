@@ -75,7 +75,7 @@ class Rig final : private store::Breather {
   void breathe() override { ++breaths; }
   store::Store& store_of(std::string_view key) { return shards_[shard_of(key)]->store; }
   void update(std::string_view key);
-  Result<std::string> scan(const Request& request, std::size_t shard);
+  Result<std::string> scan(const Request& request, std::size_t shard, bool is_search);
   Status answer(const Words& command, resp::Writer& reply);
 
   std::vector<std::unique_ptr<Shard>> shards_;

@@ -138,8 +138,9 @@ TEST(HugeValues, LimitTheWorkOfAQueryOnOneDocument) {
   std::string text;
   for (int i = 0; i < 60'000; ++i) text += "ab ";
   rig.hset("k", {{"t", text}});
-  EXPECT_EQ(rig.search(text.substr(0, 3000), "LIMIT 0 0"), "[1]");
-  EXPECT_THAT(rig.search(text.substr(0, 12'000), "LIMIT 0 0"), ::testing::HasSubstr("comparisons for one document"));
+  EXPECT_EQ(rig.search(text.substr(0, 12'000), "LIMIT 0 0"), "[1]");  // the posting lists suffice
+  EXPECT_EQ(rig.search(text.substr(0, 300), "NOCONTENT"), "[1 k]");
+  EXPECT_THAT(rig.search(text.substr(0, 12'000), "NOCONTENT"), ::testing::HasSubstr("comparisons for one document"));
 }
 
 TEST(Amplification, ASchemaCannotRepeatAValueWithoutLimit) {

@@ -85,7 +85,8 @@ std::optional<std::vector<std::string>> create_without_skip(Context& context) {
 
 // Changes the registry and replies. Returns false if the reply is an error.
 bool apply_index_change(Context& context, search::Arguments command) {
-  Status status = check_search_database(context.db, *context.command);
+  Status status = search::check_level(context.store, command, context.level);
+  if (status) status = check_search_database(context.db, *context.command);
   if (status) status = search::change_registry(context.store, command);
   if (!status) {
     context.reply.error(status.error().message);
@@ -98,10 +99,11 @@ bool apply_index_change(Context& context, search::Arguments command) {
 
 }  // namespace
 
-Status check_index_change(const store::Store& store, std::uint32_t db, const Command& command,
+Status check_index_change(const store::Store& store, std::uint8_t level, std::uint32_t db, const Command& command,
                           std::span<const std::string_view> arguments) {
   Status status = check_search_database(db, command);
   if (status) status = search::check_change(store, arguments);
+  if (status) status = search::check_level(store, arguments, level);
   return status ? search::check_documents_known(store, arguments) : status;
 }
 

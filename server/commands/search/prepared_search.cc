@@ -7,6 +7,8 @@
 #include "server/search/explain.h"
 #include "server/search/options.h"
 #include "server/search/registry.h"
+#include "server/search/search_request.h"
+#include "server/search/statistics.h"
 
 namespace redraft::commands {
 namespace {
@@ -49,7 +51,8 @@ std::vector<std::string_view> resolved_search(const store::Store& store, Command
 }
 
 Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
-                                      search::Arguments arguments, std::uint64_t bytes_max) {
+                                      search::Arguments arguments, std::uint64_t bytes_max,
+                                      std::string_view statistics) {
   std::optional<std::string> name = search::resolve_index(store, arguments[1]);
   if (!name) return missing_index_error(id, arguments[1]);
   indexes.catch_up();
@@ -60,7 +63,16 @@ Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes
       parse_scan(id, view->index->definition(), resolved_search(store, id, *name, arguments, storage));
   if (!request) return request.error();
   (*request)->limit_memory({bytes_max, kOverTransientMax});
-  return PreparedSearch{*std::move(name), view->definition_id, *std::move(request)};
+  search::Query* const query = (*request)->scored_query();
+  if (statistics == kGatherStatistics) {
+    *request = search::request_statistics(*std::move(request));
+  } else if (query != nullptr && !statistics.empty()) {
+    auto decoded = std::make_shared<search::Statistics>();
+    if (!decoded->add(statistics)) return search::malformed_partial_result();
+    query->statistics = std::move(decoded);
+  }
+  return PreparedSearch{*std::move(name), view->definition_id, *std::move(request),
+                        query != nullptr && query->uses_statistics()};
 }
 
 Result<std::string> explain_query(const store::Store& store, search::Arguments arguments) {

@@ -27,7 +27,11 @@ struct PreparedSearch {
   std::string index;  // never an alias
   std::uint64_t definition_id = 0;
   std::shared_ptr<const search::Request> request;
+  bool uses_statistics = false;  // the reply depends on scores, and they depend on other documents
 };
+
+// Stands in place of statistics, and is shorter than any.
+inline constexpr std::string_view kGatherStatistics = "?";
 
 // Returns the command with its alias replaced by `index`, and with the defaults of FT.CONFIG. The result points into
 // `index`, `arguments` and `storage`.
@@ -37,8 +41,11 @@ struct PreparedSearch {
 
 // Brings `indexes` up to date, finds the command's index and parses the command. The error is kNotFound if there is no
 // such index. `bytes_max` is the limit of transient_memory.h, at which the search is refused while it builds its reply.
+// `statistics` is empty, or the encoded search::Statistics of all shards. With kGatherStatistics, the scan produces
+// this shard's statistics and does not search.
 [[nodiscard]] Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes& indexes, CommandId id,
-                                                    search::Arguments arguments, std::uint64_t bytes_max);
+                                                    search::Arguments arguments, std::uint64_t bytes_max,
+                                                    std::string_view statistics = {});
 
 // Returns the text of FT.EXPLAIN, which needs only the definition of the index.
 [[nodiscard]] Result<std::string> explain_query(const store::Store& store, search::Arguments arguments);

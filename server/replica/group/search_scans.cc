@@ -52,9 +52,10 @@ std::uint64_t SearchScans::bytes_max() const {
   return limit.bytes == 0 ? commands::kNoTransientMax : limit.transient_max();
 }
 
-SearchScans::Id SearchScans::start(std::vector<std::string> command, Done done) {
+SearchScans::Id SearchScans::start(std::vector<std::string> command, std::string statistics, Done done) {
   Job& job = jobs_[++last_id_];
   job.command = std::move(command);
+  job.statistics = std::move(statistics);
   const std::vector<std::string_view> arguments(job.command.begin(), job.command.end());
   if (const commands::Command* const known = commands::find_command(arguments)) {
     job.read = group_.poison().reads().identify(known->id, 0, arguments);
@@ -226,7 +227,7 @@ Status SearchScans::prepare(Job& job) {
     return Error{ErrorCode::kInvalid, "ERR The command does not scan an index"};
   }
   Result<commands::PreparedSearch> search =
-      commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments, bytes_max());
+      commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments, bytes_max(), job.statistics);
   if (!search) return search.error();
   job.scan.emplace(group_, indexes_, now_, *std::move(search), false);
   return redraft::Done{};

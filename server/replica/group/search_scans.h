@@ -48,7 +48,8 @@ class SearchScans {
 
   // Waits for a read barrier and for the index to be complete, scans, and calls `done` once, never from inside `start`.
   // `command` is a whole FT.SEARCH, FT.AGGREGATE, FT.TAGVALS or FT.INFO. Permissions are not checked.
-  Id start(std::vector<std::string> command, Done done);
+  // `statistics` is for commands::prepare_search.
+  Id start(std::vector<std::string> command, std::string statistics, Done done);
   // Scans and merges a search that has passed its barrier. `merged` may be called from inside this function. It gets
   // IndexScan::kOutdated if the index is dropped or altered.
   Id scan_and_merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read, Merged merged);
@@ -72,6 +73,7 @@ class SearchScans {
  private:
   struct Job {
     std::vector<std::string> command;  // of `start`, which parses it after the barrier
+    std::string statistics;
     PoisonReads::SlicedRead read;
     std::uint64_t round = 0;
     bool lost_barrier = false;

@@ -15,6 +15,7 @@ class AggregateRequest final : public Request {
   explicit AggregateRequest(Plan plan) : plan_(std::move(plan)) {}
 
   void limit_memory(MemoryMax max) override { plan_.limits.memory = max; }
+  Query* scored_query() override { return plan_.with_scores ? &plan_.query : nullptr; }
   std::unique_ptr<Scan> begin_scan() const override { return make_scan(plan_); }
   std::unique_ptr<Merge> begin_merge(std::vector<std::string> results) const override {
     return make_merge(plan_, std::move(results));

@@ -1,4 +1,4 @@
-// Which keys FT.DROPINDEX deletes with the index.
+// Which keys FT.DROPINDEX deletes with the index, and other effects that depend on the feature level.
 
 #include "tests/json/test_node.h"
 #include "tests/replica/search/replies.h"
@@ -77,6 +77,20 @@ TEST_F(DroppedDocuments, AKeyForWhichRedisCannotEvaluateTheFilterStays) {
 TEST_F(DroppedDocuments, AnEntryOfTheThirdLevelDeletesAllCoveredKeys) {
   node_.level = commands::kThirdLevel;
   EXPECT_TRUE(deletes({"HSET", "k", "n", "x"}, "SKIPINITIALSCAN SCHEMA n NUMERIC"));
+}
+
+TEST(IndexOptions, ThatOlderReleasesCannotParseNeedTheFourthLevel) {
+  TestNode node;
+  const auto run = [&](const std::string& line) { return node.run(redraft::testing::words_of(line)); };
+  const auto changes = {"FT.CREATE a LANGUAGE_FIELD l SCHEMA t TEXT", "FT.CREATE b SCHEMA t TEXT PHONETIC dm:en",
+                        "FT.ALTER c SCHEMA ADD u TEXT PHONETIC dm:fr"};
+  node.level = commands::kThirdLevel;
+  run("FT.CREATE c SCHEMA t TEXT");
+  for (const char* change : changes) {
+    EXPECT_EQ(run(change), "-ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes\r\n");
+  }
+  node.level = commands::kFourthLevel;
+  for (const char* change : changes) EXPECT_EQ(run(change), "+OK\r\n");
 }
 
 }  // namespace

@@ -73,6 +73,22 @@ class ReadYourWrites(IndexedTest):
         found = [text and json.loads(text) for text in proxy.ask("JSON.MGET", *keys, "$.size")]
         self.assertEqual(found, [[self.model.items[key].size] if key in self.model.items else None for key in keys])
 
+    def test_scores_use_the_statistics_of_all_shards(self):
+        cluster, rng = self.start(3), self.model.rng
+        single = self.enterContext(self.enterContext(Proxied(1)).connect())
+        words = "run runs running john jon smith smyth häuser haus rare".split()
+        writes = [("FT.CREATE", "ranked", "PREFIX", 1, "ranked:", "LANGUAGE_FIELD", "language", "SCHEMA", "text",
+                   "TEXT", "PHONETIC", "dm:en", "tag", "TAG")]
+        writes += [("HSET", f"ranked:{number}", "text", " ".join(rng.choices(words, k=rng.randint(1, 9))), "tag",
+                    rng.choice("aab"), "language", rng.choice(["english", "german"])) for number in range(60)]
+        for connection in single, self.proxy():
+            self.run_all(connection, writes)
+        for query in "running", "jon | haus", "@tag:{a|b} ~rare", "sm*", "%rum% -rare", "*":
+            for search in (("FT.SEARCH", "ranked", query, "WITHSCORES", "NOCONTENT"),
+                           ("FT.SEARCH", "ranked", query, "WITHSCORES", "NOCONTENT", "SCORER", "TFIDF"),
+                           ("FT.AGGREGATE", "ranked", query, "ADDSCORES", "SORTBY", 2, "@__score", "DESC", "MAX", 5)):
+                self.assertEqual(ask(rng.choice(cluster.nodes), *search), single.ask(*search), search)
+
     def test_results_larger_than_one_message(self):
         cluster = self.start(3)
         texts = {key: self.model.rng.randbytes(40_000).hex().encode() for key in self.model.of(HASHES)}

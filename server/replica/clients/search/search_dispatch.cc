@@ -52,9 +52,9 @@ bool SearchDispatch::dispatch_change(Session& session, const commands::Command& 
   std::string error = state_.refusal(session.login.user_id, session.db, command, arguments);
   if (error.empty()) {
     const RunningRead check(group_.poison().reads(), command.id, session.db, arguments);
-    const Status valid = check.refused()
-                             ? Error{ErrorCode::kInvalid, std::string(PoisonReads::kError)}
-                             : commands::check_index_change(*state_.store(), session.db, command, arguments);
+    const Status valid = check.refused() ? Error{ErrorCode::kInvalid, std::string(PoisonReads::kError)}
+                                         : commands::check_index_change(*state_.store(), group_.feature_level(),
+                                                                        session.db, command, arguments);
     if (!valid) error = valid.error().message;
   }
   if (!error.empty()) {

@@ -98,9 +98,12 @@ std::optional<CallReply> IndexChanges::begin_attempt(Change& change) {
   const Status valid = drops ? search::check_documents_known(store, words) : search::check_change(store, words);
   if (!valid) return CallReply::failed(valid.error().message);
   const std::vector<ShardId> shards = calls_.network().shards();
+  unsigned level = commands::kNewestLevel;
+  for (const ShardId shard : shards) level = std::min(level, calls_.network().level_of(shard));
+  if (const Status fits = search::check_level(store, words, level); !fits)
+    return CallReply::failed(fits.error().message);
   // Below level 4, only a lock on all keys keeps a move from undoing the change at its target.
-  const auto is_older = [this](ShardId shard) { return calls_.network().level_of(shard) < commands::kFourthLevel; };
-  const bool locks_keys = search::drops_documents(words) || std::ranges::any_of(shards, is_older) ||
+  const bool locks_keys = search::drops_documents(words) || level < commands::kFourthLevel ||
                           planted::is(planted::Bug::kDefinitionsLockKeys);
   const LockScope scope = locks_keys ? LockScope::kWholeShard : LockScope::kScripts;
   change.attempt = protocol_.attempts().begin(kNoSession, shard_locks(shards, scope));

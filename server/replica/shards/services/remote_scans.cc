@@ -62,6 +62,7 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
     Scan scan{.number = request.scan,
               .definition = request.definition,
               .command = std::move(request.arguments),
+              .statistics = std::move(request.statistics),
               .arrival_index = calls_.group().state().applied().value,
               .arrival_us = calls_.now_us()};
     found = scans_.emplace(request.search, std::move(scan)).first;
@@ -86,7 +87,7 @@ void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
     scan.outcome = {.kind = ScanResponse::Kind::kFailed};
     scan.result = kLockedError;
   } else if (check_definition(scan)) {
-    scan.running = local_.start(std::vector(scan.command),
+    scan.running = local_.start(std::vector(scan.command), scan.statistics,
                                 [this, search](Result<std::string> result, const store::SlotSet& slots) {
                                   scanned(search, std::move(result), slots);
                                 });

@@ -33,6 +33,7 @@ class RemoteScans {
     std::uint64_t number = 0;  // ScanRequest::scan
     std::uint64_t definition = 0;
     std::vector<std::string> command = {};
+    std::string statistics = {};
     std::uint64_t arrival_index = 0;  // the scan waits for the locks that were taken up to this log index
     std::uint64_t arrival_us = 0;
     std::uint64_t asked_us = 0;  // when the last request arrived

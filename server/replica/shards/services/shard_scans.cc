@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/commands/feature_level.h"
+#include "server/commands/search/prepared_search.h"
 #include "server/commands/transient_memory.h"
 #include "server/replica/shards/commit/whole_shards.h"
+#include "server/search/search_request.h"
+#include "server/search/statistics.h"
 
 namespace redraft::replica {
 
@@ -30,10 +34,14 @@ Error scan_error(std::string_view line) {
 }  // namespace
 
 ShardScans::ShardScans(ShardCalls& calls, std::string id, std::span<const std::string_view> arguments,
-                       std::uint64_t definition, std::uint64_t bytes_max)
+                       std::uint64_t definition, std::uint64_t bytes_max, bool uses_statistics)
     : calls_(calls),
       bytes_max_(bytes_max),
       request_{.search = std::move(id), .definition = definition, .arguments = {arguments.begin(), arguments.end()}} {
+  const auto is_current = [this](ShardId shard) { return calls_.network().level_of(shard) >= commands::kFourthLevel; };
+  if (uses_statistics && std::ranges::all_of(calls_.network().shards(), is_current)) {
+    request_.statistics = commands::kGatherStatistics;
+  }
   begin_attempt(0);
 }
 
@@ -132,11 +140,21 @@ Result<search::Progress> ShardScans::check_coverage(const store::SlotTable& tabl
   }
   if (!overlaps) {
     const bool is_whole = covered.count() == store::kSlotCount;
-    if (is_whole || (all_ended && any_result && includes_assigned_slots(covered, table)))
-      return search::Progress::kDone;
+    if (is_whole || (all_ended && any_result && includes_assigned_slots(covered, table))) return finish_attempt();
     if (!all_ended) return search::Progress::kMore;
   }
   if (const Status status = repeat_attempt(kScanCoverageError); !status) return status.error();
+  return search::Progress::kMore;
+}
+
+Result<search::Progress> ShardScans::finish_attempt() {
+  if (request_.statistics != commands::kGatherStatistics) return search::Progress::kDone;
+  search::Statistics sum;
+  for (const std::string& result : take_results()) {
+    if (!sum.add(result)) return search::malformed_partial_result();
+  }
+  request_.statistics = sum.encode();
+  begin_attempt(0);
   return search::Progress::kMore;
 }
 

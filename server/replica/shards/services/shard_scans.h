@@ -18,7 +18,8 @@ namespace redraft::replica {
 
 // The first phase of one search in a cluster with several shards, on the node of the client, which need not be a leader
 // (docs/internals/shards.md, "Searches"). It has the leaders scan their indexes and fetches their partial results. It
-// starts again until those cover each slot exactly once.
+// starts again until those cover each slot exactly once. A search with scores first gathers the shards' statistics in
+// the same way.
 class ShardScans {
  public:
   static constexpr std::uint64_t kResultBytesMax = std::uint64_t{1} << 30;  // of all shards together
@@ -26,7 +27,7 @@ class ShardScans {
   // `calls` must outlive this object. `id` must be unique in the cluster, and `definition` is the digest of the
   // definition with which `arguments` were parsed. `bytes_max` is the limit that maxmemory sets for the results.
   ShardScans(ShardCalls& calls, std::string id, std::span<const std::string_view> arguments, std::uint64_t definition,
-             std::uint64_t bytes_max);
+             std::uint64_t bytes_max, bool uses_statistics);
   ShardScans(const ShardScans&) = delete;
   ShardScans& operator=(const ShardScans&) = delete;
 
@@ -65,6 +66,7 @@ class ShardScans {
   [[nodiscard]] Status receive(ShardId shard, Part& part);
   [[nodiscard]] Status add_piece(Part& part, const ScanResponse& piece);
   [[nodiscard]] Result<search::Progress> check_coverage(const store::SlotTable& table);
+  [[nodiscard]] Result<search::Progress> finish_attempt();
   void fetch(ShardId shard, Part& part, std::uint64_t delay_us);
   void notify(ShardId shard, ScanRequest::Kind kind);
 
