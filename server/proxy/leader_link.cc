@@ -80,7 +80,7 @@ void LeaderLink::follow_leader() {
   }
   // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && (dial_.leader().empty() || shard_ != kOwnShard);
-  if (!knows_none && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
+  if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
 
 void LeaderLink::exchange() {
@@ -129,6 +129,7 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   const net::ConnectionSettings settings = upstream_.settings.get();
   proxied_.set_retries_writes(settings.proxy_retries_writes);
   proxied_.use_own_connection();
+  proxied_.send_requests();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // This process's node may have become the leader and then busy before it could say so. It keeps the last leader of
   // another shard when that shard has none, so that does not count.

@@ -34,7 +34,6 @@ void ProxiedConnection::from_client(std::string_view bytes) {
 
 void ProxiedConnection::set_retries_writes(bool retries) {
   session_.set_wanted(retries);
-  if (session_.needs_begin()) send_requests();
 }
 
 void ProxiedConnection::end_session() {
@@ -66,7 +65,7 @@ bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   if (session_.needs_begin() && handshake_.has_sessions() && ahead_ == 0) return false;
   return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
-         shared_reads_ == nullptr;
+         shared_reads_ == nullptr && !awaits_router();
 }
 
 // Returns true for a CLIENT ONCE sent to a leader of release 76a1af7. Such a leader rejects it and would run the next

@@ -156,6 +156,9 @@ class ProxiedConnection {
     std::string replies;   // that the client has not been sent
     ReplyMode reply_mode = ReplyMode::kOn;
   };
+  // Returns true for a while after the leader has refused a request for another shard. The proxy's node is then about
+  // to report the shards, so the connection is restored at once, and its requests are kept for the router.
+  [[nodiscard]] bool awaits_router() const { return now_ms_ < awaits_router_until_ms_; }
   // Returns true if no request is in progress at the leader.
   [[nodiscard]] bool can_hand_over() const;
   [[nodiscard]] Handover hand_over();
@@ -319,6 +322,7 @@ class ProxiedConnection {
   std::uint64_t bytes_in_when_read_ = 0;
   std::string to_client_;
   std::string to_leader_;
+  std::uint64_t awaits_router_until_ms_ = 0;
   bool routed_ = false;
   bool defers_state_ = false;  // the client has been told of state that no leader of this shard has accepted yet
   bool missed_invalidations_ = false;  // that has happened, and the client has not been told to flush its cache since

@@ -15,6 +15,7 @@ namespace {
 
 using commands::CommandId;
 
+constexpr std::uint64_t kRouterWait_ms = 1000;
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
@@ -37,6 +38,7 @@ void ProxiedConnection::hang_up() {
 void ProxiedConnection::settle(Request& request, std::string_view reply) {
   if (refuses(request, reply)) {
     note_leader(reply);
+    if (is_misrouted(reply)) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
     const bool doubted = reply.starts_with("-INDOUBT ");
     request.in_doubt = doubted && !request.only_reads();
     request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;

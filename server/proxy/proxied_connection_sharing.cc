@@ -69,7 +69,9 @@ void ProxiedConnection::leave_shared_reads() {
 
 // ---- Several shards
 
+// The router could otherwise answer a client that its own leader does not list yet, and that CLIENT KILL would miss.
 bool ProxiedConnection::can_hand_over() const {
+  if (awaits_router() && !(open_ && steps_.empty())) return false;
   return queue_.empty() && in_doubt_.empty() && ahead_ == 0 && !raw_ && !passing_ && !over_ && !half_closed_;
 }
 
@@ -85,6 +87,7 @@ ProxiedConnection::Handover ProxiedConnection::hand_over() {
   done_ = parsed_ = 0;
   parser_ = resp::RequestParser::without_limits();
   oldest_ = {};
+  awaits_router_until_ms_ = 0;
   routed_ = true;
   return handover;
 }

@@ -394,6 +394,26 @@ TEST_F(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
   EXPECT_EQ(proxied_.to_client(), "\n+FULLRESYNC");
 }
 
+TEST_F(ProxiedConnectionTest, AMisroutedClientIsHandedOverOnlyWhenItsLeaderKnowsItAgain) {
+  ask({"SELECT", "1"});
+  settle();
+  ask({"INCR", "x"});
+  proxied_.from_leader("|0\r\n-MISROUTED 5 2\r\n");
+  ASSERT_TRUE(proxied_.wants_another());
+  EXPECT_FALSE(proxied_.can_hand_over());
+  proxied_.connected();
+  proxied_.to_leader().clear();
+  proxied_.from_leader(":1\r\n");
+  EXPECT_FALSE(proxied_.can_hand_over());
+  proxied_.from_leader("+OK\r\n");
+  EXPECT_TRUE(proxied_.can_hand_over());
+  EXPECT_EQ(proxied_.to_leader(), resp::encode_request({"SELECT", "1"}));
+  // The request is sent again if the proxy's node reports no shards.
+  proxied_.set_time(1000);
+  proxied_.send_requests();
+  EXPECT_TRUE(proxied_.to_leader().ends_with(resp::encode_request({"INCR", "x"})));
+}
+
 TEST_F(ProxiedConnectionTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   const auto shares_after = [&](const std::vector<std::string_view>& words) {
     restart();

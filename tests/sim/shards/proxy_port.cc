@@ -47,7 +47,7 @@ class ProxyPort::Link final : private ProxySockets::Owner {
     disconnect();
     if (const auto& proof = proxied.handshake().proof(); proof && !proof->mismatch().empty()) return;
     const bool knows_none = proxied.leader().empty() && (target_ == &port_.node_ || shard_ != proxy::kOwnShard);
-    if (!knows_none && ++redirects_ <= kRedirectsMax) dial(proxied.leader());
+    if ((!knows_none || proxied.awaits_router()) && ++redirects_ <= kRedirectsMax) dial(proxied.leader());
   }
 
   void write() {
@@ -58,6 +58,7 @@ class ProxyPort::Link final : private ProxySockets::Owner {
     const std::uint64_t now_ms = port_.now_ms();
     if (proxied.over()) return;
     proxied.set_time(now_ms);
+    proxied.send_requests();
     if (connected_ && !proxied.wants_another()) abandon_replaced_leader();
     if (!connected_ && (socket_ == 0 || now_ms > dialled_ms_ + kDialMax_ms)) {
       redirects_ = 0;

@@ -7,6 +7,7 @@ import unittest
 from cluster import Proxied, wait_for
 from resp import Connection, command
 from shards.routing import Movable
+from shards.sharded import NO_SLOTS, ask
 
 
 def address(connection):
@@ -118,3 +119,13 @@ class Shards(unittest.TestCase):
                 self.assertEqual([other.ask("GET", key) for key in keys], [b"v", b"v"])
                 self.assertEqual(admin.ask("CLIENT", "KILL", address(other)), b"OK")
                 self.assertTrue(other.at_end())
+
+    def test_a_client_stays_listed_when_its_node_knows_a_new_shard_before_the_proxy(self):
+        with Movable(0, proxy=True) as cluster:
+            (first,), (second,) = (cluster.start_group(1, *NO_SLOTS) for _ in range(2))
+            ask(first, "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+            ask(second, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+            client, admin = self.enterContext(Connection(first.proxy_port)), self.enterContext(first.connect())
+            ask(second, "CLUSTER", "MEET", "127.0.0.1", first.port)
+            wait_for(lambda: not client.call("SET", "foo", "v").is_error, "write to the second shard", step=0.001)
+            self.assertIn(f" addr={address(client)} ".encode(), admin.ask("CLIENT", "LIST"))
