@@ -7,7 +7,6 @@
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
-#include "server/proxy/request_kinds.h"
 
 namespace redraft::proxy {
 namespace {
@@ -348,7 +347,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
     if (!request.empty()) steps.push_back({std::move(request), replies, kind});
   };
   add(login_);
-  if (!move.resent.empty()) add(announce_resent_ids(once_ + std::string(move.resent)));
+  add(move.after_login);
   if (resp3_) add(resp::encode_request({"HELLO", "3"}));
   for (const auto& [name, request] : settings_) add(request);
   // This fails if import-mode has been turned off meanwhile, and then the flag has no effect anyway.

@@ -31,9 +31,6 @@ class ConnectionState {
       kRequired,    // an error means that the client's connection cannot continue
       kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
       kWatchCheck,  // the reply is 1 if a watched key has changed, and 2 if the leader also aborts the next EXEC
-      kOutcome,     // the reply has the replies that the previous leader has not delivered
-      kSession,     // it begins the session, as the last step
-      kRenewal,     // it begins another session at the same leader
     };
     std::string request;
     std::size_t replies = 1;
@@ -50,8 +47,7 @@ class ConnectionState {
     bool reports_lost_watches = false;
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
-    // The client's unanswered requests, if some of them may have run under ids of the proxy.
-    std::string_view resent = {};
+    std::string after_login = {};  // a request that must precede the rest of the state
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the
@@ -109,8 +105,8 @@ class ConnectionState {
   }
   // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
-  // Returns true if that id was made by the proxy and not by the client.
-  [[nodiscard]] bool id_is_of_proxy() const;
+  // Returns the last request if it was a CLIENT ONCE outside a transaction, and otherwise an empty string.
+  [[nodiscard]] const std::string& once_request() const { return once_; }
 
   // Returns true if this connection's reads depend only on its user, protocol and database, so that a connection shared
   // with other clients can serve them.

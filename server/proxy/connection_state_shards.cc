@@ -36,10 +36,6 @@ std::optional<ConnectionState::Step> ConnectionState::preparation() const {
   return step;
 }
 
-bool ConnectionState::id_is_of_proxy() const {
-  return once_.find(kProxyIdTag) != std::string::npos;
-}
-
 bool ConnectionState::subscribes_to(std::string_view name, bool is_pattern) const {
   return names_[is_pattern ? kPatterns : kChannels].contains(name);
 }

@@ -27,16 +27,10 @@ LeaderLink::LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client
   now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
 }
 
-LeaderLink::~LeaderLink() {
-  disconnect();
-}
-
-// The nodes can drop the session at once if they are told that the proxy will not ask about it.
 void LeaderLink::disconnect() {
-  if (leader_ == nullptr) return;
-  if (!leader_gone_ && proxied_.to_leader().empty()) {
+  if (leader_ != nullptr && !leader_gone_ && proxied_.to_leader().empty()) {
     proxied_.end_session();
-    leader_->write_last(proxied_.to_leader());
+    leader_->write(proxied_.to_leader());
   }
   leader_.reset();
 }

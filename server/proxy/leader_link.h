@@ -27,9 +27,6 @@ class LeaderLink final : public Stream::Owner {
   };
 
   LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool);
-  ~LeaderLink() override;
-  LeaderLink(const LeaderLink&) = delete;
-  LeaderLink& operator=(const LeaderLink&) = delete;
 
   [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
   [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
@@ -42,6 +39,8 @@ class LeaderLink final : public Stream::Owner {
   void exchange();
   // Pauses, resumes or half-closes the socket. Call it after the client has been sent its replies.
   void update_socket();
+  // Closes the socket for good. The leader is told that it can drop the session at once.
+  void disconnect();
 
  private:
   void on_data(Stream& stream, std::string_view bytes) override;
@@ -51,7 +50,6 @@ class LeaderLink final : public Stream::Owner {
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
   void watch_leader();
-  void disconnect();
   void connect(const std::string& leader);
   void connected(std::unique_ptr<Stream> stream);
 

@@ -32,10 +32,6 @@ void ProxiedConnection::from_client(std::string_view bytes) {
   send_requests();
 }
 
-void ProxiedConnection::set_retries_writes(bool retries) {
-  session_.set_wanted(retries);
-}
-
 void ProxiedConnection::end_session() {
   session_.end();
   if (ahead_ == 0 && !raw_) to_leader_ += session_.take_preface();
@@ -63,7 +59,7 @@ bool ProxiedConnection::unread() const {
 // No request of the client is sent before the leader has accepted its user and its database.
 bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
-  if (session_.needs_begin() && handshake_.has_sessions() && ahead_ == 0) return false;
+  if (session_.needs_begin() && ahead_ == 0) return false;
   return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
          shared_reads_ == nullptr && !awaits_router();
 }
@@ -80,16 +76,17 @@ void ProxiedConnection::send_requests() {
     return leave_leader();
   }
   if (raw_) return;
-  if (session_.needs_begin() && handshake_.has_sessions() && open_ && steps_.empty() && queue_.empty() && ahead_ == 0) {
+  if (session_.needs_begin() && queue_.empty() && ahead_ == 0) {
     to_leader_ += session_.begin_request();
-    steps_.push_back({.request = {}, .kind = Step::Kind::kRenewal});
+    steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
   }
   if (!may_send()) return;
   // The session's preface goes before the first request of which the leader has nothing yet.
-  std::size_t preface_at = ahead_ == 0 ? to_leader_.size() : std::string::npos;
+  std::size_t preface_at = std::string::npos;
   held_back_ = false;
   bool whole = true;
   while (whole && may_send()) {
+    if (ahead_ == 0) preface_at = std::min(preface_at, to_leader_.size());
     const std::string_view left = std::string_view(requests_).substr(parsed_);
     const resp::RequestParser::Outcome outcome = parser_.parse(left);
     raw_ = outcome == resp::RequestParser::Outcome::kError;  // the leader will report the error and disconnect
@@ -105,10 +102,6 @@ void ProxiedConnection::send_requests() {
     }
     parsed_ += taken.size();
     ahead_ -= std::min(ahead_, taken.size());
-    if (preface_at == std::string::npos && whole) {
-      session_.skip_preface();
-      preface_at = to_leader_.size();
-    }
   }
   if (preface_at != std::string::npos) to_leader_.insert(preface_at, session_.take_preface());
   if (may_send() && !held_back_) send_unfinished();
@@ -129,9 +122,8 @@ void ProxiedConnection::send_unfinished() {
 bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   const commands::Command& command = command_of(arguments);
   const WriteSession::Kind kind = session_.kind_of(command, sent_, routed_);
-  if (session_.active() && !session_.admit(kind, queue_.size())) return false;
-  Request request = describe(command, arguments, raw.size());
-  request.recorded = session_.active() && kind == WriteSession::Kind::kLogged;
+  if (!session_.admit(kind, queue_.size(), ahead_ > 0)) return false;
+  Request request = describe(command, arguments, raw.size(), kind == WriteSession::Kind::kLogged);
   if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
   std::string substitute;
   if (request.discards) {
@@ -154,8 +146,8 @@ bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
 
 // Classifies the next request, on the assumption that all earlier ones succeed.
 ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& command, Arguments arguments,
-                                                       std::size_t size) {
-  Request request{.command = &command, .size = size};
+                                                       std::size_t size, bool recorded) {
+  Request request{.command = &command, .size = size, .recorded = recorded};
   request.queued = sent_.queues(command);
   if (command.id == CommandId::kExec) {
     request.discards = sent_.discards_exec();
@@ -163,12 +155,7 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
   } else {
     request.in_doubt = !request.queued && !is_repeatable(command);
   }
-  request.has_id = request.in_doubt && sent_.has_id() && !handshake_.is_first_release();
-  if (request.has_id) {
-    // The leader does not run a resent request with an id of the proxy after a later one (CLIENT PROXIED RESENDS).
-    request.may_leave_id_unused = (commands::is_script_call(command) && !sent_.id_is_of_proxy()) ||
-                                  commands::may_block(command) || sent_.transaction_has_script();
-  }
+  if (!recorded) ids_.describe(request, sent_);
   if (sent_.concerns(command)) {
     request.has_parts =
         ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();
@@ -271,7 +258,7 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
 }
 
-// Returns true if the request must be resent to the next leader, which knows whether a CLIENT ONCE command has run.
+// Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
 // A script can return any error, even after writing, so its redirects count only if marked with kNodeSpeaks.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
   if (reply.front() != '-' && reply.front() != kNodeSpeaks.front()) return false;
@@ -280,7 +267,9 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
   if (!is_redirect(reply)) {
     const bool is_final =
         settled_ == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
-    const bool may_resend = request.has_id || (session_.active() && (request.recorded || request.only_reads()));
+    // A read that goes through the log can get INDOUBT too.
+    const bool reads = !request.in_doubt && !request.queued && !commands::is_script_call(*request.command);
+    const bool may_resend = request.has_id || (session_.active() && (request.recorded || reads));
     return may_resend && reply.starts_with("-INDOUBT ") && !is_final;
   }
   return handshake_.is_first_release() || !commands::is_script_call(*request.command);
@@ -363,11 +352,10 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
     case Handshake::Outcome::kAccepted:
       open_ = true;
       searching_ = has_refused_ = defers_state_ = false;
-      accepted_ms_ = now_ms_;
-      if (in_doubt_.empty()) return rebuild();
-      if (!handshake_.has_sessions()) return on_outcome("-");
+      ids_.on_accepted(handshake_, now_ms_);
+      if (!awaits_outcome()) return rebuild();
       to_leader_ += session_.outcome_request();
-      return steps_.push_back({.request = {}, .kind = Step::Kind::kOutcome});
+      return steps_.push_back({});
     case Handshake::Outcome::kSendNext:
       to_leader_ += handshake_.next_request();
       return;
@@ -375,12 +363,12 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       note_leader(reply);
       return leave_leader();
     case Handshake::Outcome::kRejected:
-      answer_in_doubt();
+      answer_settled();
       push(reply);
       over_ = true;
       return;
     case Handshake::Outcome::kClose:
-      answer_in_doubt();
+      answer_settled();
       over_ = true;
   }
 }
@@ -389,7 +377,8 @@ void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
-  if (routed_ && doubts_ > 0 && authenticated()) move.resent = std::string_view(requests_).substr(done_);
+  if (routed_ && authenticated())
+    move.after_login = ids_.announcement(answered_, std::string_view(requests_).substr(done_));
   if (handshake_.sends_address()) {
     to_leader_ += handshake_.address_request();
     steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
@@ -400,10 +389,7 @@ void ProxiedConnection::rebuild() {
     to_leader_ += std::exchange(step.request, {});
     steps_.push_back(std::move(step));
   }
-  if (handshake_.has_sessions()) {
-    to_leader_ += session_.begin_request();
-    steps_.push_back({.request = {}, .kind = Step::Kind::kSession});
-  }
+  session_.connected(handshake_.has_sessions());  // `send_requests` begins it, as the last step
   if (steps_.empty()) finish_rebuild();
 }
 
@@ -413,24 +399,21 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
     note_leader(reply);
     return leave_leader();
   }
+  if (awaits_outcome()) return on_outcome(reply);
+  session_.on_step_reply(reply);
   Step& step = steps_.front();
-  if (step.kind == Step::Kind::kOutcome) {
-    steps_.pop_front();
-    return on_outcome(reply);
-  }
-  if (step.kind == Step::Kind::kSession || step.kind == Step::Kind::kRenewal) session_.on_begin_reply(reply);
-  if (step.kind == Step::Kind::kRenewal) return steps_.pop_front();
   // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
-  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail && step.kind != Step::Kind::kSession) over_ = true;
+  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
   if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
   if (step.kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
   if (--step.replies == 0) steps_.pop_front();
   if (steps_.empty() && !over_) finish_rebuild();
 }
 
+// The function also runs after a session was renewed at the same leader.
 void ProxiedConnection::finish_rebuild() {
   // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
-  push(answered_.cache_flush());
+  if (gap_began_ms_ || missed_invalidations_) push(answered_.cache_flush());
   gap_began_ms_.reset();
   lost_ = false;
   sent_ = answered_;

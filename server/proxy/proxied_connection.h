@@ -12,10 +12,11 @@
 
 #include "resp/parser.h"
 #include "resp/reply_scanner.h"
-#include "server/commands/scripts.h"
 #include "server/proxy/connection_state.h"
 #include "server/proxy/handshake.h"
+#include "server/proxy/id_resends.h"
 #include "server/proxy/reply_matcher.h"
+#include "server/proxy/sent_request.h"
 #include "server/proxy/write_session.h"
 
 namespace redraft::proxy {
@@ -58,7 +59,7 @@ class ProxiedConnection {
   // Sets the monotonic time of the calls that follow.
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
   // Follows proxy-retry-writes.
-  void set_retries_writes(bool retries);
+  void set_retries_writes(bool retries) { session_.set_wanted(retries && !half_closed_); }
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -178,42 +179,15 @@ class ProxiedConnection {
   [[nodiscard]] bool searching() const { return searching_; }
   // Returns true if the leader has reported that the oldest request has blocked.
   [[nodiscard]] bool blocked() const { return oldest_.blocked; }
-  // Returns the wall-clock time of the last leader that has accepted a handshake, or 0 if it is not known.
-  [[nodiscard]] std::uint64_t leader_time_ms() const;
-  // Returns how often a leader was left while a request with an idempotency key may have run there.
-  [[nodiscard]] std::uint64_t doubts() const { return doubts_; }
+  [[nodiscard]] const IdResends& id_resends() const { return ids_; }
   [[nodiscard]] std::size_t unsent() const { return to_leader_.size() + requests_.size() - parsed_ - ahead_; }
 
  private:
   using Arguments = std::span<const std::string_view>;
   using Step = ConnectionState::Step;
+  using Request = SentRequest;
+  using Outcome = SentRequest::Outcome;
 
-  enum class Outcome : std::uint8_t {
-    kOpen,
-    kRefused,     // the request has not run, or may safely be resent
-    kHarmless,    // the request was answered and has changed no data
-    kMayHaveRun,  // the request has changed data, or may have
-  };
-  // One request of the client that was sent to the leader.
-  struct Request {
-    const commands::Command* command = nullptr;
-    std::size_t size = 0;  // the request's size in `requests_`, in bytes
-    Outcome outcome = Outcome::kOpen;
-    bool quick_read = false;  // a short read that any connection with the same user and database could serve
-    bool queued = false;      // the request is expected to be queued in a transaction
-    bool discards = false;    // the request is an EXEC that must fail because of WATCH; DISCARD was sent instead
-    bool has_parts = false;   // the reply may have several parts (ReplyMatcher)
-    bool has_id = false;      // the request has an idempotency key (CLIENT ONCE), so it may be resent
-    bool may_leave_id_unused = false;  // a script may only read, and a blocking command may time out
-    bool recorded = false;             // the session tells whether the request has run
-    bool in_doubt = true;              // without a reply, it is unknown whether the request has changed something
-    std::string reply = {};            // the reply, buffered because an earlier request was refused
-
-    // A read of several shards may go through the log, and can then get INDOUBT. A script can return any error itself.
-    [[nodiscard]] bool only_reads() const {
-      return !in_doubt && !queued && !recorded && !commands::is_script_call(*command);
-    }
-  };
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
     std::uint64_t since_ms = 0;  // when all earlier requests had been answered
@@ -229,7 +203,8 @@ class ProxiedConnection {
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
   [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
-  [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size);
+  [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size,
+                                 bool recorded = false);
   [[nodiscard]] bool begin_reply(char type);
   void begin_passing();
   void take(std::string_view reply);
@@ -253,12 +228,10 @@ class ProxiedConnection {
   void note_leader(std::string_view refusal);
   [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
-  void doubt_overtaken_writes();
   void leave_leader();
-  [[nodiscard]] bool answer_settled();
   void on_outcome(std::string_view reply);
-  void answer_stored(std::string_view reply);
-  void answer_in_doubt();
+  void answer_settled();
+  void answer_whole(std::string_view reply);
   void answer_unsent(std::string_view refusal);
 
   std::uint64_t now_ms_ = 0;
@@ -276,8 +249,6 @@ class ProxiedConnection {
   bool transferring_ = false;
   std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
   std::uint64_t last_input_ms_ = 0;
-  std::uint64_t accepted_ms_ = 0;  // when the last handshake was accepted
-  std::uint64_t doubts_ = 0;
 
   // The search for the next leader.
   bool wants_another_ = false;
@@ -297,10 +268,10 @@ class ProxiedConnection {
   std::size_t settled_ = 0;
   Oldest oldest_;
   WriteSession session_;
+  IdResends ids_;
   bool held_back_ = false;  // the session keeps the next complete request from being sent
   // The previous leader's queue, until the next one has said which of its requests have run.
   std::deque<Request> in_doubt_;
-  bool in_doubt_misjudged_ = false;  // a request that seemed queued by MULTI may have run
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   ConnectionState sent_;      // the connection's state if all sent requests succeed
   ConnectionState answered_;  // the connection's state after the answered requests

@@ -24,6 +24,12 @@ constexpr std::string_view kTooLate = "The command did not run: the leader chang
 constexpr std::string_view kNoEffect =
     "-ERR The command had no effect, and its reply was lost with the connection to the leader\r\n";
 
+// Records that the leader has not answered the request. The client gets `if_in_doubt` unless the request is resent.
+void note_no_reply(SentRequest& request, std::string_view if_in_doubt) {
+  request.outcome = request.in_doubt ? SentRequest::Outcome::kReplyLost : SentRequest::Outcome::kRefused;
+  request.reply = request.in_doubt ? if_in_doubt : kOvertaken;
+}
+
 }  // namespace
 
 void ProxiedConnection::hang_up() {
@@ -40,9 +46,8 @@ void ProxiedConnection::settle(Request& request, std::string_view reply) {
     note_leader(reply);
     if (is_misrouted(reply)) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
     const bool doubted = reply.starts_with("-INDOUBT ");
-    request.in_doubt = doubted && !request.only_reads();
-    request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;
-    if (request.outcome == Outcome::kMayHaveRun) request.reply = reply;
+    request.in_doubt = request.in_doubt && doubted;
+    note_no_reply(request, reply);
     if (doubted && settled_ == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
       oldest_.doubted_ms = now_ms_;
     }
@@ -91,67 +96,25 @@ void ProxiedConnection::lost() {
   leader_.clear();
   for (; settled_ < queue_.size(); ++settled_) {
     Request& request = queue_[settled_];
-    request.outcome = request.in_doubt && !request.has_id ? Outcome::kMayHaveRun : Outcome::kRefused;
+    // A request that seemed queued may have run, if its MULTI has failed.
+    if (sent_is_stale_ && request.queued) request.in_doubt = request.recorded = true;
     // Delivery is at most once, and PUBLISH counts only the receivers on one node in any case.
     const bool publishes = session_.active() && request.command->where == commands::Where::kForward;
-    if (request.outcome == Outcome::kMayHaveRun) request.reply = publishes ? ":0\r\n" : kInDoubt;
+    note_no_reply(request, publishes ? ":0\r\n" : kInDoubt);
   }
   leave_leader();
-}
-
-// Keeps a pipeline in order across a change of leader. A resent read could see the effect of a later CLIENT ONCE write
-// that may already have run, so such a write is answered with INDOUBT instead of being resent. The same holds
-// after a request that may have left its id unused, and would then run again.
-void ProxiedConnection::doubt_overtaken_writes() {
-  bool repeats = false;
-  for (Request& request : queue_) {
-    if (request.outcome == Outcome::kMayHaveRun || request.discards) continue;
-    const bool in_doubt = request.outcome == Outcome::kRefused && request.in_doubt;
-    if (repeats && in_doubt) {
-      request.outcome = Outcome::kMayHaveRun;
-      request.reply = kInDoubt;
-    }
-    repeats = repeats || request.may_leave_id_unused || !(in_doubt || request.queued || prepares(*request.command));
-  }
-}
-
-// Answers all requests up to the last one that may have changed data, and keeps the later requests for the next leader.
-// Returns false if the client's connection cannot continue.
-bool ProxiedConnection::answer_settled() {
-  doubt_overtaken_writes();
-  bool blocks = oldest_.interrupted;
-  for (; !queue_.empty() && queue_.back().outcome != Outcome::kMayHaveRun; queue_.pop_back()) {
-    blocks = commands::may_block(*queue_.back().command) && !queue_.back().queued;
-  }
-  if (!queue_.empty()) blocks = false;  // a blocking command that follows unanswered requests has not begun to block
-  while (!queue_.empty()) {
-    if (queue_.front().outcome == Outcome::kRefused) {
-      answer_unsent(kOvertaken);
-    } else {
-      static_cast<void>(answer_front(std::exchange(queue_.front().reply, {})));
-    }
-    if (matcher_.incomplete()) {  // a command that seemed queued has run, and part of its reply is missing
-      over_ = true;
-      return false;
-    }
-  }
-  oldest_.interrupted = blocks;
-  return true;
 }
 
 // Ends the connection to the node.
 void ProxiedConnection::leave_leader() {
   ensure(settled_ == queue_.size(), "every request that the node was sent has an outcome");
   leave_shared_reads();
-  if (std::ranges::any_of(queue_, [](const Request& request) { return request.has_id && request.in_doubt; })) ++doubts_;
-  const auto may_have_run = [](const Request& request) { return request.recorded && request.in_doubt; };
-  const bool misjudged = sent_is_stale_ && lost_ && std::ranges::any_of(queue_, &Request::queued);
-  if (session_.active() && (misjudged || std::ranges::any_of(queue_, may_have_run))) {
+  if (!queue_.empty()) {
     oldest_.interrupted = commands::may_block(*queue_.front().command) && !queue_.front().queued;
     in_doubt_ = std::exchange(queue_, {});
-    in_doubt_misjudged_ = misjudged;
-  } else if (!answer_settled()) {
-    return;
+    ids_.choose(in_doubt_);
+    const auto session_knows = [](const Request& request) { return request.recorded && request.in_doubt; };
+    if (!session_.active() || std::ranges::none_of(in_doubt_, session_knows)) answer_settled();
   }
   session_.leave();
   if (open_ && steps_.empty()) planned_ = transferring_;
@@ -173,27 +136,42 @@ void ProxiedConnection::leave_leader() {
 }
 
 // Takes the next leader's answer about the previous session, and then restores the connection's state. The answer has
-// the reply of each request up to the last one that has run. The other requests are sent again.
+// the reply of each request up to the last one that has run. An error leaves the requests in doubt.
 void ProxiedConnection::on_outcome(std::string_view reply) {
-  const std::vector<resp::Reply> replies = resp::read_reply(reply).reply.elements;
-  if (!reply.starts_with('*') || replies.size() > in_doubt_.size()) {
-    answer_in_doubt();
-  } else {
-    for (std::size_t i = 0; i < replies.size() && !over_; ++i) {
-      if (planted::is(planted::Bug::kReadResentAfterWrite) && in_doubt_[i].command->is(commands::kReadonly)) break;
-      queue_.push_back(std::move(in_doubt_[i]));
-      queue_.front().has_id = false;
-      replies[i].text.empty() ? answer_unsent(kNoEffect) : answer_stored(replies[i].text);
+  const std::vector<resp::Reply> stored = resp::read_reply(reply).reply.elements;
+  if (reply.starts_with('*') && stored.size() <= in_doubt_.size()) in_doubt_.resize(stored.size());
+  for (std::size_t i = 0; stored.size() == in_doubt_.size() && i < stored.size(); ++i) {
+    in_doubt_[i].outcome = stored[i].text.empty() ? Outcome::kReplyLost : Outcome::kMayHaveRun;
+    in_doubt_[i].reply = stored[i].text.empty() ? kNoEffect : stored[i].text;
+    if (planted::is(planted::Bug::kReadResentAfterWrite) && in_doubt_[i].command->is(commands::kReadonly)) {
+      in_doubt_.resize(i);
     }
-    in_doubt_.clear();
-    parsed_ = done_;
   }
-  may_share_ = false;
+  steps_.clear();
+  answer_settled();
   over_ = over_ || !answered_.can_rebuild();
   if (!over_) rebuild();
 }
 
-void ProxiedConnection::answer_stored(std::string_view reply) {
+// Answers the previous leader's requests up to the last one that may have changed data. The later ones are sent again.
+void ProxiedConnection::answer_settled() {
+  queue_ = std::exchange(in_doubt_, {});
+  const auto back_is = [this](Outcome outcome) { return !queue_.empty() && queue_.back().outcome == outcome; };
+  while (back_is(Outcome::kRefused) || back_is(Outcome::kHarmless)) queue_.pop_back();
+  while (!queue_.empty() && !matcher_.incomplete()) {
+    const bool has_reply =
+        queue_.front().outcome == Outcome::kHarmless || queue_.front().outcome == Outcome::kMayHaveRun;
+    const std::string reply = std::move(queue_.front().reply);
+    has_reply ? answer_whole(reply) : answer_unsent(reply);
+  }
+  over_ = over_ || matcher_.incomplete();  // a command that seemed queued has run, and part of its reply is missing
+  queue_.clear();
+  parsed_ = done_;
+  sent_ = answered_;
+  sent_is_stale_ = may_share_ = false;
+}
+
+void ProxiedConnection::answer_whole(std::string_view reply) {
   resp::ReplyScanner parts;
   if (ReplyMatcher::splits(answered_, *queue_.front().command)) parts.split_next_array();
   do {
@@ -201,27 +179,15 @@ void ProxiedConnection::answer_stored(std::string_view reply) {
     reply.remove_prefix(part.size());
     static_cast<void>(answer_front(part));
   } while (matcher_.incomplete() && !reply.empty());
-  over_ = over_ || matcher_.incomplete();
 }
 
-// Answers the previous leader's requests as if there were no session, because no leader has told their outcome.
-void ProxiedConnection::answer_in_doubt() {
-  if (in_doubt_.empty()) return;
-  queue_ = std::exchange(in_doubt_, {});
-  over_ = over_ || in_doubt_misjudged_;
-  if (over_ || !answer_settled()) queue_.clear();
-  parsed_ = done_;
-  sent_ = answered_;
-  sent_is_stale_ = false;
-}
-
-// Answers the oldest request without sending it. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
+// Answers the oldest request without a leader. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
 // For the ids of the proxy, WriteIds knows whether there was such an attempt.
 void ProxiedConnection::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;
   request.outcome = Outcome::kRefused;
-  std::string_view reply = request.has_id && !answered_.id_is_of_proxy() ? kInDoubt : refusal;
+  std::string_view reply = request.has_id && !IdResends::is_of_proxy(answered_) ? kInDoubt : refusal;
   if (answered_.queues(command)) {
     if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
   } else if (prepares(command) && is_valid_in(answered_, command)) {
@@ -235,7 +201,7 @@ void ProxiedConnection::answer_unsent(std::string_view refusal) {
 void ProxiedConnection::give_up(std::string_view why) {
   if (open_) return;
   ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
-  answer_in_doubt();
+  answer_settled();
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
   const std::size_t end = half_closed_ ? SIZE_MAX : done_ + kLeaderlessMax;

@@ -121,10 +121,6 @@ bool ProxiedConnection::defer_state_if_silent() {
   return true;
 }
 
-std::uint64_t ProxiedConnection::leader_time_ms() const {
-  return handshake_.wall_ms() == 0 ? 0 : handshake_.wall_ms() + (now_ms_ - accepted_ms_);
-}
-
 void ProxiedConnection::break_watch() {
   answered_.break_watch();
   sent_.break_watch();

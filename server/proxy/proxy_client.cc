@@ -95,6 +95,7 @@ void ProxyClient::process() noexcept {
     if (router_) router_->advance(now_ms);
     exchange();
     done_ = over() && (client_gone_ || (to_client().empty() && !client_.writing()));
+    if (done_) for_each_link([](LeaderLink& link) { link.disconnect(); });
   } catch (const std::exception& error) {
     give_up(error.what());
   }

@@ -42,7 +42,7 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   void give_up(std::string_view why) override;
   [[nodiscard]] bool unread() const override { return router_ ? router_->unread() : own_.proxied().unread(); }
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
-  void disconnect(ShardId shard) override { others_.erase(shard); }
+  void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
 
   template <class Visit>
   void for_each_link(Visit visit) {

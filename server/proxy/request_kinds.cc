@@ -1,12 +1,9 @@
 #include "server/proxy/request_kinds.h"
 
-#include <vector>
-
 #include "resp/parser.h"
 #include "resp/request.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
-#include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
 
@@ -71,21 +68,6 @@ std::string replace_forgery(const commands::Command& command, std::span<const st
   const bool has_id_of_proxy =
       command.id == CommandId::kClientOnce && arguments[2].find(kProxyIdTag) != std::string_view::npos;
   return has_id_of_proxy ? resp::encode_request({"CLIENT", "ONCE", "REFUSED"}) : std::string();
-}
-
-std::string announce_resent_ids(std::string_view requests) {
-  std::vector<std::string> words{"CLIENT", "PROXIED", "RESENDS"};
-  std::size_t count = 0;
-  auto parser = resp::RequestParser::without_limits();
-  for (; parser.parse(requests) == resp::RequestParser::Outcome::kRequest; requests.remove_prefix(parser.consumed())) {
-    const commands::Command* const command = commands::find_command(parser.arguments());
-    if (command == nullptr || command->id != CommandId::kClientOnce || parser.arguments().size() != 3) continue;
-    if (const auto id = store::IdempotencyTable::read(parser.arguments()[2])) {
-      words.insert(words.end(), {std::to_string(id->made_ms), std::to_string(id->hash)});
-      ++count;
-    }
-  }
-  return count < 2 ? std::string() : resp::encode_request(std::vector<std::string_view>(words.begin(), words.end()));
 }
 
 }  // namespace redraft::proxy

@@ -46,8 +46,5 @@ namespace redraft::proxy {
 // empty string.
 [[nodiscard]] std::string replace_forgery(const commands::Command& command,
                                           std::span<const std::string_view> arguments);
-// Returns the CLIENT PROXIED RESENDS that lists the CLIENT ONCE ids in `requests`, whose order the leader must keep.
-// Returns an empty string if there are fewer than two ids.
-[[nodiscard]] std::string announce_resent_ids(std::string_view requests);
 
 }  // namespace redraft::proxy

@@ -15,8 +15,6 @@ namespace {
 using commands::CommandId;
 
 constexpr std::size_t kGroupsMax = 8192;
-// The writes of a longer pipeline get no ids, because a bulk load would push all other ids out of the leaders' tables.
-constexpr std::size_t kGroupsWithIdsMax = 64;
 // The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
 constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
 // A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow
@@ -274,32 +272,19 @@ ShardId RequestRouter::shard_for(const RequestGroup& group) const {
 
 // A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
 bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
-  // A script that only reads stores no id. If it were resent, it would see the effect of a write after it.
-  if (last_is_lone_script_) return false;
+  if (ids_.holds_next_group()) return false;
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
   if (routes_.orders_across_shards()) return shard == last_shard_;
   if (routes_version_ != routes_.version()) return false;  // a request for the same slot may be at its previous owner
   return !runs_alone(group) && !last_runs_alone_ && (shard == last_shard_ || last_target_ != Target::kChannels);
 }
 
-// An exclusive group may change the connection's state, which a stored reply would not repeat. After a blocking
-// command, an id could become too old before its write runs.
-bool RequestRouter::needs_id(const RequestGroup& group) const {
-  if (!routes_.retries_writes() || !group.may_write || group.target != Target::kSlot) return false;
-  if (group.has_client_id || group.command->id == CommandId::kMigrate) return false;
-  return batch_.is(group) || (!group.exclusive && !may_be_blocked_ && in_flight_ < kGroupsWithIdsMax);
-}
-
 void RequestRouter::send(RequestGroup& group, ShardId shard) {
   ensure(group.progress == Progress::kWaiting, "a group is sent again only after its replies have been examined");
   ensure(exclusive_ == nullptr && !misrouted_, "no group overtakes an exclusive or a refused one");
   const ProxiedConnection& connection = connections_.connection(shard);
-  if (in_flight_ == 0) may_be_blocked_ = false;
-  if (needs_id(group)) ids_.assign(group, connection, groups_.size() > 1, now_ms_);
-  may_be_blocked_ = may_be_blocked_ || commands::may_block(*group.command);
-  group.id.doubts = connection.doubts();
-  last_sent_ = &group;
-  last_is_lone_script_ = group.has_script && !group.id.request.empty() && !group.id.pipelined;
+  const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};
+  ids_.sending(group, position, routes_, connection.id_resends(), now_ms_);
   const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
   const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
   group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;
@@ -371,8 +356,7 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
   }
   group.progress = Progress::kAnswered;
   --in_flight_;
-  if (group.id.request.empty() || !ids_.answered(group, connections_.connection(group.shard))) return;
-  if (&group != last_sent_ || group.exclusive) return;  // a later request may have run, so the order would change
+  if (group.id.request.empty() || !ids_.answered(group, connections_.connection(shard).id_resends(), now_ms_)) return;
   group.progress = Progress::kWaiting;
   next_ = 0;
 }

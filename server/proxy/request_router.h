@@ -56,7 +56,6 @@ class RequestRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool try_send_to_all(RequestGroup& group);
   [[nodiscard]] ShardId shard_for(const RequestGroup& group) const;
   [[nodiscard]] bool may_follow(const RequestGroup& group, ShardId shard) const;
-  [[nodiscard]] bool needs_id(const RequestGroup& group) const;
   void send(RequestGroup& group, ShardId shard);
   void send_incomplete();
 
@@ -86,17 +85,14 @@ class RequestRouter final : private ShardConnections::Listener {
   std::size_t in_flight_ = 0;
   RequestGroup* exclusive_ = nullptr;  // the exclusive group that is in flight, or was answered in this turn
   std::size_t shards_to_answer_ = 0;   // of a group that has gone to every shard
-  bool may_be_blocked_ = false;        // a blocking command was sent since the last time that nothing was in flight
   bool misrouted_ = false;             // a group was refused, so nothing is sent until all are answered
   std::uint64_t resend_ms_ = 0;
   std::uint64_t routes_version_ = 0;  // by which the oldest group in flight was sent
 
   // The group that was sent last.
-  const RequestGroup* last_sent_ = nullptr;
   ShardId last_shard_ = kOwnShard;
   Target last_target_ = Target::kLocalShard;
   bool last_runs_alone_ = false;
-  bool last_is_lone_script_ = false;
   ShardId last_write_shard_ = kOwnShard;
   bool preparation_writes_ = false;  // this group, or an earlier one of its transaction, has a write
 

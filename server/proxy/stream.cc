@@ -86,16 +86,6 @@ void Stream::write(std::string& bytes) {
   send(codec_->unsent());
 }
 
-void Stream::write_last(std::string_view bytes) {
-  if (writing_ || finished_ || bytes.empty()) return;
-  if (codec_ != nullptr) {
-    if (codec_->open()) static_cast<void>(codec_->write(bytes));  // the destructor sends it
-    return;
-  }
-  const uv_buf_t buffer = uv_buf_init(const_cast<char*>(bytes.data()), static_cast<unsigned>(bytes.size()));
-  static_cast<void>(uv_try_write(&socket_->stream, &buffer, 1));
-}
-
 void Stream::send(std::string& bytes) {
   if (bytes.empty()) return;
   const uv_buf_t buffer =

@@ -36,8 +36,6 @@ class Stream {
   void read(bool wanted);
   // Takes all of `bytes`, unless an earlier write or the handshake is still pending, in which case it takes none.
   void write(std::string& bytes);
-  // Sends a few bytes just before the stream is destroyed, if the socket takes them at once. The owner is not called.
-  void write_last(std::string_view bytes);
   [[nodiscard]] bool writing() const { return writing_; }
   [[nodiscard]] bool in_handshake() const {
     return codec_ != nullptr && codec_->state() == net::tls::Codec::State::kHandshaking;

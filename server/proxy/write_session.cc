@@ -23,24 +23,19 @@ constexpr std::size_t kBytesPerReply = 32;
 
 // ---- Beginning and ending
 
-void WriteSession::set_wanted(bool wanted) {
-  if (!has_ended_ && std::exchange(wanted_, wanted) != wanted) needs_begin_ = true;
-}
-
 std::string WriteSession::begin_request() {
   active_ = needs_begin_ = false;
   return resp::encode_request(
       {"CLIENT", "PROXIED", "SESSION", wanted_ ? "1" : "0", std::to_string(term_), std::to_string(connection_)});
 }
 
-void WriteSession::on_begin_reply(std::string_view reply) {
+void WriteSession::on_step_reply(std::string_view reply) {
   if (take_word(reply) != "+SESSION") return;
   term_ = take_number(reply);
   connection_ = take_number(reply);
   answered_ = take_number(reply);
   leader_renames_ = take_number(reply) != 0;
-  active_ = term_ != 0 && !has_ended_;
-  must_end_ = must_end_ || (term_ != 0 && has_ended_);
+  active_ = term_ != 0 && offered_;
   new_read_ = new_write_ = writes_until_ = unconfirmed_bytes_ = 0;
   recent_reply_ = kFirstReplyBytes;
 }
@@ -51,9 +46,8 @@ std::string WriteSession::outcome_request() const {
 }
 
 void WriteSession::end() {
-  must_end_ = must_end_ || active_;
-  has_ended_ = true;
-  wanted_ = active_ = needs_begin_ = false;
+  must_end_ = must_end_ || (offered_ && wanted_);
+  wanted_ = offered_ = active_ = needs_begin_ = false;
 }
 
 // ---- Requests
@@ -61,6 +55,7 @@ void WriteSession::end() {
 WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const ConnectionState& state,
                                          bool routed) const {
   using enum commands::CommandId;
+  if (!active_) return Kind::kUnrecorded;
   if (state.in_transaction() && state.queues(command)) return Kind::kPredictable;
   if (commands::is_simple(command)) {
     if (command.is(commands::kWrite)) return Kind::kLogged;
@@ -81,14 +76,15 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const
 }
 
 // An unrecorded request is never in flight together with a logged one, whose outcome would say nothing about it.
-bool WriteSession::admit(Kind kind, std::size_t in_flight) {
+bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
+  if (!active_) return true;
   if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // a shared connection may have answered these numbers
   const std::uint64_t number = answered_ + in_flight + 1;
   if (kind == Kind::kLogged) {
     if (unrecoverable_ > answered_) return false;
     new_write_ = number;
     if (in_flight > 0 && (in_flight >= kInFlightMax || in_flight * recent_reply_ > kStoredBytesMax)) return false;
-  } else if (kind == Kind::kRead) {
+  } else if (kind == Kind::kRead && !is_begun) {
     new_read_ = number;
   } else if (kind != Kind::kPredictable) {
     if (kind == Kind::kUnrecorded && recorded_ > answered_) return false;
@@ -112,15 +108,11 @@ std::string WriteSession::take_preface() {
   const bool confirms = unconfirmed_bytes_ > (new_write_ != 0 ? 0 : kUnconfirmedBytesMax);
   const std::uint64_t writes_until = std::exchange(new_write_, 0);
   writes_until_ = std::max(writes_until_, writes_until);
-  if (new_read_ < writes_until) new_read_ = 0;
-  skip_preface();
+  if (new_read_ > writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
+  new_read_ = 0;
   if (!logs_reads && !confirms) return {};
   unconfirmed_bytes_ = 0;
   return resp::encode_request({"CLIENT", "PROXIED", "SEEN", std::to_string(answered_), std::to_string(writes_until)});
-}
-
-void WriteSession::skip_preface() {
-  unrecoverable_ = std::max(unrecoverable_, std::exchange(new_read_, 0));
 }
 
 }  // namespace redraft::proxy

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/commands/command.h"
 #include "server/proxy/connection_state.h"
@@ -20,41 +21,45 @@ class WriteSession {
     kRead,         // a simple read, which the leader logs if it is told that a write follows
     kPredictable,  // the reply is +OK or +QUEUED, unless the session has another
     kRepeatable,   // its reply cannot be recovered, but it can run again if no later write has run
-    kUnrecorded,   // it has an effect of which the session knows nothing
+    kUnrecorded,   // it has an effect of which the session knows nothing, or there is no session
   };
 
   // ---- Beginning and ending
-  void set_wanted(bool wanted);
+  // Call it when the connection's state has been sent to a leader. `offered` is true if that leader knows sessions.
+  void connected(bool offered) { offered_ = needs_begin_ = offered; }
   // Call it when the leader has announced a new term or feature level.
-  void renew() { needs_begin_ = wanted_; }
+  void renew() { needs_begin_ = offered_; }
+  void set_wanted(bool wanted) {
+    needs_begin_ = (std::exchange(wanted_, wanted) != wanted && offered_) || needs_begin_;
+  }
   [[nodiscard]] bool needs_begin() const { return needs_begin_; }
   // Returns the request that begins a session at the current leader, and ends the previous one.
   [[nodiscard]] std::string begin_request();
-  void on_begin_reply(std::string_view reply);
+  // Takes the reply to `begin_request`, and ignores other replies.
+  void on_step_reply(std::string_view reply);
   [[nodiscard]] bool active() const { return active_; }
   // Call it when the connection to the leader ends.
-  void leave() { active_ = needs_begin_ = must_end_ = false; }
+  void leave() { offered_ = active_ = needs_begin_ = must_end_ = false; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
   [[nodiscard]] std::string outcome_request() const;
-  // Gives the session up for good, because the client has gone.
+  // Gives the session up, because the client has gone.
   void end();
 
-  // ---- Requests, while the session is active
+  // ---- Requests
   // `state` is the connection's state before the request. `routed` is true with several shards.
   [[nodiscard]] Kind kind_of(const commands::Command& command, const ConnectionState& state, bool routed) const;
-  // Returns false if the next request must wait for replies, and otherwise counts it as sent.
-  [[nodiscard]] bool admit(Kind kind, std::size_t in_flight);
+  // Returns false if the next request must wait for replies, and otherwise counts it as sent. `is_begun` is true if the
+  // leader has the beginning of the request already, so that no preface can precede it.
+  [[nodiscard]] bool admit(Kind kind, std::size_t in_flight, bool is_begun);
   void answered(const commands::Command& command, std::string_view reply);
   // Returns what the leader must get before the requests that were admitted since the last call, or an empty string.
   [[nodiscard]] std::string take_preface();
-  // Call it after admitting a request whose beginning the leader has already, so that no preface can precede it.
-  void skip_preface();
 
  private:
   bool wanted_ = true;
+  bool offered_ = false;
   bool active_ = false;
   bool needs_begin_ = false;
-  bool has_ended_ = false;
   bool must_end_ = false;  // the leader has yet to be told
   bool leader_renames_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one
