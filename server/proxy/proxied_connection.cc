@@ -77,7 +77,7 @@ void ProxiedConnection::send_requests() {
   }
   if (raw_) return;
   if (session_.needs_begin() && queue_.empty() && ahead_ == 0) {
-    to_leader_ += session_.begin_request();
+    to_leader_ += session_.begin_request(misrouted_);
     steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
   }
   if (!may_send()) return;
@@ -286,6 +286,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   }
   const bool changes_state = answered_.concerns(*request.command);
   const bool misrouted = is_misrouted(reply);
+  if (misrouted || request.command->id == CommandId::kClientProxied) misrouted_ = misrouted;
   if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
   const ReplyMatcher::Verdict verdict =
       matcher_.take(answered_, *request.command, std::string_view(requests_).substr(done_, request.size),

@@ -295,6 +295,7 @@ class ProxiedConnection {
   std::string to_leader_;
   std::uint64_t awaits_router_until_ms_ = 0;
   bool routed_ = false;
+  bool misrouted_ = false;     // a request was for another shard, and the router has not resumed the connection since
   bool defers_state_ = false;  // the client has been told of state that no leader of this shard has accepted yet
   bool missed_invalidations_ = false;  // that has happened, and the client has not been told to flush its cache since
   std::vector<Output> outputs_;

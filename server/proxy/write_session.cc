@@ -23,10 +23,10 @@ constexpr std::size_t kBytesPerReply = 32;
 
 // ---- Beginning and ending
 
-std::string WriteSession::begin_request() {
+std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  return resp::encode_request(
-      {"CLIENT", "PROXIED", "SESSION", wanted_ ? "1" : "0", std::to_string(term_), std::to_string(connection_)});
+  return resp::encode_request({"CLIENT", "PROXIED", "SESSION", wanted_ ? "1" : "0", std::to_string(term_),
+                               std::to_string(connection_), misrouted ? "1" : "0"});
 }
 
 void WriteSession::on_step_reply(std::string_view reply) {

@@ -33,8 +33,9 @@ class WriteSession {
     needs_begin_ = (std::exchange(wanted_, wanted) != wanted && offered_) || needs_begin_;
   }
   [[nodiscard]] bool needs_begin() const { return needs_begin_; }
-  // Returns the request that begins a session at the current leader, and ends the previous one.
-  [[nodiscard]] std::string begin_request();
+  // Returns the request that begins a session at the current leader, and ends the previous one. With `misrouted`, the
+  // leader refuses requests for data until the router resumes, as the previous leader did.
+  [[nodiscard]] std::string begin_request(bool misrouted);
   // Takes the reply to `begin_request`, and ignores other replies.
   void on_step_reply(std::string_view reply);
   [[nodiscard]] bool active() const { return active_; }

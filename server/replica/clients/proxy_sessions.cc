@@ -43,7 +43,7 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
   if (arguments[0] != "CLIENT" || session.proxy.proven_request == 0) return false;
   if (arguments[2] == "OUTCOME") return arguments.size() == 6 && session.command_number == session.proxy.proven_request;
-  return (arguments[2] == "SEEN" && arguments.size() == 5) || (arguments[2] == "SESSION" && arguments.size() == 6) ||
+  return (arguments[2] == "SEEN" && arguments.size() == 5) || (arguments[2] == "SESSION" && arguments.size() == 7) ||
          (arguments[2] == "END" && arguments.size() == 3);
 }
 
@@ -63,6 +63,7 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
     return false;
   } else if (arguments[2] == "SESSION") {
     begin(session, number(3) != 0, {number(4), number(5)});
+    if (number(6) != 0) session.proxy.misrouted = true;
   } else {
     ask(session, {number(3), number(4)}, number(5));
   }

@@ -298,7 +298,7 @@ class Forgeries(unittest.TestCase):
     REQUESTS = [("LOCAL",), ("REMOTE",), ("LOCAL", 0, 0, 0), ("LOCAL", 2 ** 49, 0, 0), ("LEADER",), ("SHARDS",),
                 ("IDENTITIES",), ("MISMATCH", "a", "b", "c"), ("RESUME",), ("RESENDS", 1, 1), ("MISSED", 1),
                 ("WATCHED", 1, 1), ("ADDRESS", "192.0.2.1:1", "192.0.2.2:2"), ("SHARED",), ("FOR", "12345678"),
-                ("SESSION", 1, 0, 0), ("SEEN", 9, 9), ("OUTCOME", 1, 1, 0), ("END",)]
+                ("SESSION", 1, 0, 0, 0), ("SEEN", 9, 9), ("OUTCOME", 1, 1, 0), ("END",)]
 
     def test_no_client_can_send_the_requests_of_the_proxy(self):
         for shards in 1, 2:

@@ -40,6 +40,7 @@ class Relay(socketserver.ThreadingTCPServer):
         super().__init__(("127.0.0.1", self.port), None)
         self.source_ports = set()  # of the connections to the target
         self.dropping, self.dropped = set(), set()  # these hold "requests" and "replies"
+        self.last_reply = None  # a pattern, after whose first match the replies are dropped
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
     def __exit__(self, *_):
@@ -60,6 +61,9 @@ class Relay(socketserver.ThreadingTCPServer):
             while data := source.recv(1 << 16):
                 if direction in self.dropping:
                     self.dropped.add(direction)
+                elif direction == "replies" and self.last_reply and (last := re.search(self.last_reply, data)):
+                    sink.sendall(data[:last.end()])
+                    self.dropping.add(direction)
                 else:
                     sink.sendall(data)
         with contextlib.suppress(OSError):
@@ -269,6 +273,20 @@ class Plain(LostReplies):
                 call(successor, "CLUSTER", "FAILOVER")  # a node that has just started refuses
             wait_for(successor_leads, "leadership transfer", 60, 0.1)
         self.expect_each_write_once()
+
+    def test_a_write_does_not_overtake_one_whose_slot_has_moved(self):
+        gate, moved, last = (self.cluster.new_key(1) for _ in range(3))
+        self.start_writers()
+        client = self.enterContext(self.connect())
+        client.send_raw(command("BLPOP", gate, 0) + command("INCR", moved) + command("INCR", last))
+        wait_for(lambda: b"cmd=blpop" in ask(self.leader, "CLIENT", "LIST"), "blocked pipeline")
+        ask(self.leader, "CLUSTER", "SETSLOT", slot_of(moved), "NODE", self.cluster.name(0))
+        wait_for(lambda: isinstance(call(self.proxy, "EXISTS", moved), int), "slot move")
+        self.relay.last_reply = rb"-MISROUTED \d+ \d+\r\n"
+        ask(self.leader, "RPUSH", gate, "open")
+        wait_for(lambda: "replies" in self.relay.dropping, "refusal of the first write")
+        self.leader.kill()
+        self.assertEqual([plain_with_errors(client.read()) for _ in range(3)], [[gate, b"open"], 1, 1])
 
     def test_a_redis_replica_gets_each_write_once(self):
         source, marker = self.followers[0], self.cluster.new_key(1)
