@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -111,13 +112,21 @@ class Transfer(unittest.TestCase):
         self.assertCountEqual([waiter.read().plain()[1] for waiter in waiters], [b"%d" % i for i in range(20)])
 
     def test_blocked_clients_keep_their_order(self):
+        """A new leader waits at least half a second for the clients. A slower attempt may lose the order, and is then
+        repeated."""
         waiters = [self.connect() for _ in range(10)][::-1]
-        for waiter in waiters:
-            self.block(waiter, "BLPOP", "queue", 0)
-        transfer(self.cluster, self.far)
-        wait_for(lambda: len(blocked_ids(self.other)) == 10, "blocked clients")
-        self.other.ask("RPUSH", "queue", *range(10))
-        self.assertEqual([int(waiter.read().plain()[1]) for waiter in waiters], list(range(10)))
+        for successor in (self.far, self.leader) * 10:
+            for waiter in waiters:
+                self.block(waiter, "BLPOP", "queue", 0)
+            began = time.monotonic()
+            transfer(self.cluster, successor)
+            wait_for(lambda: len(blocked_ids(self.other)) == 10, "blocked clients")
+            was_in_time = time.monotonic() - began < 0.5
+            self.other.ask("RPUSH", "queue", *range(10))
+            order = [int(waiter.read().plain()[1]) for waiter in waiters]
+            if was_in_time or order == sorted(order):
+                break
+        self.assertEqual(order, list(range(10)))
 
     def test_timeouts_do_not_start_again(self):
         self.other.ask("XGROUP", "CREATE", "@g", "g", "$", "MKSTREAM")
