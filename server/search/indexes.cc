@@ -19,12 +19,18 @@ constexpr std::size_t kBytesPerBuildStep = 32;
 constexpr std::size_t kStepsPerBreath = 20'000;
 // The set of changed names is replaced when it has more buckets than this, because clearing it visits all of them.
 constexpr std::size_t kBucketsKept = 4096;
+// A deferred change counts one step for each byte of its key and value, which is about the cost of text.
+constexpr std::size_t kDeferredStepsMax = std::size_t{4} << 20;
+constexpr std::uint64_t kDeferredMax_us = 2'000'000;
 constexpr std::uint64_t kBytesBetweenChecks = std::uint64_t{16} << 20;
+
+std::size_t value_size_of(const store::Key* key) {
+  return key == nullptr ? 0 : key->object() == nullptr ? key->size() : key->object()->memory();
+}
 
 // The size stands in for the value, whose hash would cost as much as indexing it.
 IndexingRecord::Fingerprint fingerprint_of(std::string_view name, const store::Key* key) {
-  const std::size_t size = key == nullptr ? 0 : key->object() == nullptr ? key->size() : key->object()->memory();
-  return store::hash_of(size, name) | 1;
+  return store::hash_of(value_size_of(key), name) | 1;
 }
 
 }  // namespace
@@ -153,17 +159,59 @@ bool Indexes::is_covered(const store::Key& key) const {
 
 void Indexes::key_changes(const store::Key& key) {
   // A command often reports its key several times.
-  if (!is_covered(key) || (!change_order_.empty() && *change_order_.back() == key.name())) return;
+  if (!is_covered(key) || (!change_order_.empty() && *change_order_.back().name == key.name())) return;
   const auto [name, is_new] = changed_.emplace(key.name());
-  if (is_new) change_order_.push_back(&*name);
+  if (is_new) change_order_.push_back({&*name});
 }
 
 void Indexes::forget_changes() {
   change_order_.clear();
   changed_.clear();
+  deferred_count_ = deferred_steps_ = 0;
   if (changed_.bucket_count() <= kBucketsKept) return;
   change_order_.shrink_to_fit();
   changed_ = Names(0, NameHash{store_->hash_seed()});
+}
+
+// After a crash of the indexer, the node must reach the same value again before it forgets the crash.
+void Indexes::set_lazy(bool lazy, std::uint64_t now_us) {
+  lazy_ = lazy && !record_->has_crashes();
+  now_us_ = now_us;
+}
+
+// New changes queue behind the deferred ones. Unless the node is lazy, it indexes as much as has arrived, so that
+// `work` empties the queue under any load.
+void Indexes::index_changes() {
+  if (!lazy_ && deferred_count_ == 0) {
+    for (const Change& change : change_order_) update(*change.name);
+    return forget_changes();
+  }
+  const std::size_t steps_max = lazy_ ? kDeferredStepsMax : deferred_steps_;
+  for (; deferred_count_ < change_order_.size(); ++deferred_count_) {
+    update_steps_.step();
+    Change& change = change_order_[deferred_count_];
+    const std::size_t steps = kStepsPerUpdate + change.name->size() + value_size_of(store_->peek(0, *change.name));
+    for_each_covering(*change.name, [&](Entry&) { change.steps += steps; });
+    change.since_us = now_us_;
+    deferred_steps_ += change.steps;
+  }
+  while (deferred_steps_ > steps_max) index_oldest_change();
+}
+
+bool Indexes::deferred_is_due() const {
+  return deferred_count_ != 0 && (!lazy_ || now_us_ >= change_order_.front().since_us + kDeferredMax_us);
+}
+
+// Requires a deferred change. Returns the steps that it was estimated at.
+std::size_t Indexes::index_oldest_change() {
+  const Change change = change_order_.front();
+  update(*change.name);
+  changed_.erase(changed_.find(*change.name));
+  change_order_.pop_front();
+  --deferred_count_;
+  deferred_steps_ -= change.steps;
+  if (change_order_.empty()) forget_changes();
+  return change.steps;
 }
 
 // The store still has the keys that leave, and does not have those that arrive yet.
@@ -243,10 +291,7 @@ void Indexes::catch_up() {
   const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
   if (registry_changes_ != store_->search_record_changes()) adopt_registry();
   if (all_keys_changed_ || (all_suspended_ && !record_->has_crashes())) rebuild_all();
-  if (!changed_.empty()) {
-    for (const std::string* const name : change_order_) update(*name);
-    forget_changes();
-  }
+  if (change_order_.size() > deferred_count_) index_changes();
   if (has_suspended_) resume_suspended();
 }
 
@@ -289,6 +334,7 @@ void Indexes::work(std::size_t steps) {
   const OnOutOfMemory no_recovery(OnOutOfMemory::kAbort);
   // Freeing gets its own share, so that a rebuild does not need the memory of two indexes for long.
   if (!garbage_.empty() && garbage_.front()->free_some(steps)) garbage_.pop_front();
+  for (std::size_t done = 0; done < steps && deferred_is_due();) done += 1 + index_oldest_change();
   for (std::size_t done = 0; done < steps && building();) {
     if (!departed_.empty()) {
       update(departed_.front());
@@ -303,9 +349,10 @@ void Indexes::work(std::size_t steps) {
 }
 
 void Indexes::complete(std::string_view name) {
+  lazy_ = false;
   catch_up();
   const auto found = entries_.find(name);
-  while (found != entries_.end() && !is_complete(found->second)) {
+  while (found != entries_.end() && (!is_complete(found->second) || deferred_count_ != 0)) {
     work(kStepsPerBreath);
     breather_.breathe();
   }
@@ -336,7 +383,7 @@ Result<Indexes::View> Indexes::find(std::string_view name) const {
     return Error{ErrorCode::kNoSpace,
                  "OOM The index does not fit into this node's memory. Drop it, or make it smaller"};
   }
-  return View{entry.index.get(), entry.definition_id, entry.index_id, is_complete(entry)};
+  return View{entry.index.get(), entry.definition_id, entry.index_id, is_complete(entry) && deferred_count_ == 0};
 }
 
 std::size_t Indexes::incomplete_count() const {

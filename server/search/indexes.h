@@ -32,7 +32,7 @@ class Indexes final : private store::KeyObserver {
     Index* index = nullptr;
     std::uint64_t definition_id = 0;  // changes when the index is altered or created again
     std::uint64_t index_id = 0;       // also changes when the index is rebuilt
-    bool complete = false;            // only a complete index may be scanned
+    bool complete = false;            // it is built and no change is deferred; only then may it be scanned
   };
 
   // Returns the bytes of memory that the process can use, or 0 if it is not known.
@@ -50,8 +50,11 @@ class Indexes final : private store::KeyObserver {
   void attach(store::Store& store);
   // Adopts the changes of the registry and of single keys. Call it between commands. It yields to the breather.
   void catch_up();
+  // While `lazy`, `catch_up` defers the newest changed keys, so that a key that is soon written again is indexed once.
+  // Their size and age are bounded. Afterwards `work` indexes them in slices. Call this in each event loop iteration.
+  void set_lazy(bool lazy, std::uint64_t now_us);
 
-  [[nodiscard]] bool work_is_left() const { return building() || !garbage_.empty(); }
+  [[nodiscard]] bool work_is_left() const { return building() || !garbage_.empty() || deferred_is_due(); }
   [[nodiscard]] bool building() const { return pass_at_ < pass_slots_.size() || pass_is_wanted_ || !departed_.empty(); }
   // Builds and frees for about `steps` steps (request.h).
   void work(std::size_t steps);
@@ -85,6 +88,12 @@ class Indexes final : private store::KeyObserver {
   };
   // The set is never iterated.
   using Names = std::unordered_set<std::string, NameHash>;
+  struct Change {
+    const std::string* name = nullptr;  // an element of `changed_`
+    // These are set when the change is deferred.
+    std::size_t steps = 0;
+    std::uint64_t since_us = 0;
+  };
 
   void key_changes(const store::Key& key) override;
   void slots_change(const store::SlotSet& slots) override;
@@ -102,6 +111,9 @@ class Indexes final : private store::KeyObserver {
   void for_each_covering(std::string_view name, Visit visit) const;
   [[nodiscard]] bool is_covered(const store::Key& key) const;
   void forget_changes();
+  void index_changes();
+  [[nodiscard]] bool deferred_is_due() const;
+  std::size_t index_oldest_change();
   void update(std::string_view name);
   void update_entry(Entry& entry, std::string_view name, const store::Key* key);
   [[nodiscard]] std::uint64_t memory_max() const;
@@ -124,7 +136,11 @@ class Indexes final : private store::KeyObserver {
   std::uint64_t last_id_ = 0;
 
   Names changed_ = Names(0, NameHash{0});
-  std::vector<const std::string*> change_order_;  // the elements of `changed_`
+  std::deque<Change> change_order_;
+  std::size_t deferred_count_ = 0;  // at the front of `change_order_`
+  std::size_t deferred_steps_ = 0;
+  bool lazy_ = false;
+  std::uint64_t now_us_ = 0;
   bool all_keys_changed_ = false;
   std::deque<std::string> departed_;  // the indexed keys of slots that were dropped
 

@@ -16,6 +16,8 @@ constexpr std::size_t kSearchSliceSteps = 4000;
 constexpr std::size_t kSearchSlicesPerTurn = 32;
 // A node that has had no leader for this long may be cut off from a cluster that continues without it.
 constexpr std::uint64_t kLeaderlessUntilBehind_us = 5'000'000;
+// A follower indexes at once for this long after a search, because the next search would have to wait.
+constexpr std::uint64_t kEagerAfterSearch_us = 10'000'000;
 
 }  // namespace
 
@@ -137,6 +139,8 @@ bool SearchScans::work_is_left() const {
 
 void SearchScans::turn() {
   first_slices_.reset();
+  if (!jobs_.empty()) end_laziness();
+  indexes_.set_lazy(!group_.raft_leads() && now_.monotonic_us >= eager_until_us_, now_.monotonic_us);
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
   if (!indexes_.building()) group_.state().record().note_indexes_complete();
@@ -176,7 +180,13 @@ void SearchScans::build() {
   }
 }
 
+void SearchScans::end_laziness() {
+  eager_until_us_ = now_.monotonic_us + kEagerAfterSearch_us;
+  indexes_.set_lazy(false, now_.monotonic_us);
+}
+
 void SearchScans::advance(Jobs::iterator at) {
+  end_laziness();
   indexes_.catch_up();
   const std::uint64_t begin_ns = host_.measure_ns();
   std::string result;

@@ -98,6 +98,7 @@ class SearchScans {
   [[nodiscard]] Job remove(Jobs::iterator at);
   void check_memory();
   void build();
+  void end_laziness();
 
   const Settings& settings_;
   Host& host_;
@@ -108,6 +109,7 @@ class SearchScans {
   // leader for long. It is reset once the node has caught up and built all indexes.
   std::optional<std::uint64_t> behind_since_round_;
   std::optional<std::uint64_t> leaderless_since_us_;
+  std::uint64_t eager_until_us_ = 0;  // a follower does not index lazily before this time
 
   Jobs jobs_;
   Id last_id_ = 0;

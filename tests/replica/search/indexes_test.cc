@@ -87,6 +87,65 @@ TEST_F(DerivedIndexes, KeysThatChangeDuringABuildAreIndexed) {
   EXPECT_EQ(indexes_.memory(), 0U);
 }
 
+TEST_F(DerivedIndexes, ALazyNodeIndexesARewrittenKeyOnceAndWithinTwoSeconds) {
+  const Index& index = *settled().index;
+  indexes_.set_lazy(true, 0);
+  for (int i = 0; i < 10; ++i) {
+    const std::string name = "d:" + std::to_string(i % 2);
+    EXPECT_EQ(store_.remove(0, name), i >= 2);
+    add(0, name);
+    indexes_.work(1000);
+  }
+  indexes_.set_lazy(true, 1'999'999);
+  EXPECT_FALSE(indexes_.work_is_left());
+  EXPECT_FALSE(indexes_.find("i")->complete);
+  EXPECT_EQ(indexes_.incomplete_count(), 0U);
+  EXPECT_EQ(index.document_count(), 0U);
+  for (indexes_.set_lazy(true, 2'000'000); indexes_.work_is_left();) indexes_.work(1);
+  EXPECT_TRUE(indexes_.find("i")->complete);
+  EXPECT_EQ(index.document_count(), 2U);
+  EXPECT_EQ(settled().index->data().next_id(), 3U);
+}
+
+TEST_F(DerivedIndexes, DeferredKeysAreBoundedAndCaughtUpInSlicesUnderLoad) {
+  const Index& index = *settled().index;
+  std::uint64_t added = 0;
+  const auto add_large = [&] {
+    store_.create_hash(0, "d:" + std::to_string(++added)).set("x", std::string(100'000, 'x'));
+  };
+  indexes_.set_lazy(true, 0);
+  for (int i = 0; i < 100; ++i) {
+    add_large();
+    indexes_.catch_up();
+  }
+  const std::uint64_t deferred = added - index.document_count();
+  EXPECT_GE(deferred, 20U);
+  EXPECT_LE(deferred, 42U);
+
+  indexes_.set_lazy(false, 0);
+  std::uint64_t slices = 0;
+  for (; indexes_.work_is_left() && slices < 100; ++slices) {
+    EXPECT_FALSE(indexes_.find("i")->complete);
+    for (int i = 0; i < 3; ++i) add_large();
+    indexes_.work(1000);
+  }
+  EXPECT_GE(slices, deferred / 2);
+  EXPECT_LE(slices, deferred);
+  EXPECT_TRUE(indexes_.find("i")->complete);
+  EXPECT_EQ(index.document_count(), added);
+}
+
+TEST_F(DerivedIndexes, ASearchInAScriptSeesDeferredChanges) {
+  add(0, "d:old");
+  ASSERT_TRUE(settled().index->contains("d:old"));
+  indexes_.set_lazy(true, 0);
+  add(0, "d:new");
+  ASSERT_TRUE(store_.remove(0, "d:old"));
+  indexes_.catch_up();
+  const Indexes::View view = settled();
+  EXPECT_TRUE(view.complete && view.index->contains("d:new") && !view.index->contains("d:old"));
+}
+
 TEST_F(DerivedIndexes, ARegistryIsCopiedAsBytesOrAsCommands) {
   ASSERT_TRUE(change(store_, "FT.ALTER i SCHEMA ADD n NUMERIC SORTABLE").ok());
   ASSERT_TRUE(change(store_, "FT.ALIASADD a i").ok());
