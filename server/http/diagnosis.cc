@@ -19,6 +19,7 @@ using Severity = Problem::Severity;
 
 constexpr std::chrono::seconds kNoReplyLimit{6};
 constexpr double kFullMemory = 0.9;
+constexpr double kFullIndexMemory = 0.8;
 constexpr double kLowDiskSpace_bytes = 256.0 * 1024 * 1024;
 constexpr double kSlowSync_s = 0.1;
 constexpr double kArchiveLate_s = 300;
@@ -59,12 +60,14 @@ class Diagnosis {
       check_versions();
       check_audit();
       check_maxmemory();
+      check_search_memory_max();
       check_disk_space();
       of_cluster_ = false;
       check_lifecycle();
       check_identity();
       check_halt();
       check_resources();
+      check_room_for_indexes();
       check_archive();
       check_write_availability();
       check_migration();
@@ -252,8 +255,48 @@ class Diagnosis {
     }
   }
 
+  void check_search_memory_max() {
+    const double used = info_.number("search_used_memory_indexes");
+    const double limit = info_.number("search_memory_max");
+    const double maxmemory = info_.number("maxmemory");
+    if (limit > 0 && used > kFullMemory * limit) {
+      add(Severity::kWarning,
+          used >= limit ? "search-memory-max is reached: writes that add to a search index are refused."
+                        : "The search indexes use more than 90 % of search-memory-max.",
+          "Raise search-memory-max, delete documents, or drop an index.");
+    } else if (limit == 0 && maxmemory > 0 && used > maxmemory / 4 &&
+               used + info_.number("used_memory_dataset") > maxmemory) {
+      add(Severity::kWarning, "The data and the search indexes together use more than maxmemory.",
+          fmt::format("maxmemory does not count the indexes, which use {}. Set search-memory-max to limit them.",
+                      size_text(used)));
+    }
+  }
+
+  // Releases before 0.4.0 do not report the limit of the control group.
+  [[nodiscard]] double machine_memory() const {
+    const double usable = info_.number("raft_usable_memory_bytes");
+    return usable > 0 ? usable : info_.number("total_system_memory");
+  }
+
+  void check_room_for_indexes() {
+    const double available = info_.number("search_memory_available");
+    const double limit = info_.number("search_memory_max");
+    if (info_.number("search_abandoned_indexes") != 0) {
+      add(Severity::kSevere, "A search index did not fit into this node's memory: its searches fail here.",
+          "Drop the index, or add memory and restart the node.");
+    } else if (available > 0 && info_.number("search_used_memory_indexes") > kFullIndexMemory * available) {
+      add(Severity::kWarning, "The search indexes use more than 80 % of the memory that this node has for them.",
+          fmt::format("At {}, the node frees the largest index. Set a lower search-memory-max, or add memory.",
+                      size_text(available)));
+    }
+    if (limit > 0 && machine_memory() > 0 && info_.number("maxmemory") + limit > machine_memory()) {
+      add(Severity::kWarning, "maxmemory and search-memory-max together exceed this node's memory.",
+          "Lower them, or move to a larger machine.");
+    }
+  }
+
   void check_resources() {
-    const double machine = info_.number("total_system_memory");
+    const double machine = machine_memory();
     if (machine > 0 && info_.number("used_memory_rss") > kFullMemory * machine) {
       add(Severity::kWarning, "This node uses more than 90 % of its machine's memory.",
           "The kernel kills the process when memory runs out. Set maxmemory, or move to a larger machine.");

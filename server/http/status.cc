@@ -92,6 +92,8 @@ void add_memory(const Info& info, Json& json) {
   json.name("memory").begin_object();
   json.name("data_bytes").number(static_cast<std::uint64_t>(info.number("used_memory_dataset")));
   json.name("max_bytes").number(static_cast<std::uint64_t>(info.number("maxmemory")));
+  json.name("index_bytes").number(static_cast<std::uint64_t>(info.number("search_used_memory_indexes")));
+  json.name("index_max_bytes").number(static_cast<std::uint64_t>(info.number("search_memory_max")));
   json.name("policy").text(info.text("maxmemory_policy"));
   json.end_object();
 }

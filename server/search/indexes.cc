@@ -149,12 +149,15 @@ void Indexes::for_each_covering(std::string_view name, Visit visit) const {
   }
 }
 
+bool Indexes::covers(std::string_view name, std::optional<store::Type> type) const {
+  bool covered = false;
+  for_each_covering(name, [&](Entry& entry) { covered = covered || !type || entry.index->definition().type == type; });
+  return covered;
+}
+
 bool Indexes::is_covered(const store::Key& key) const {
   const store::Type type = key.type();
-  if (type != store::Type::kHash && type != store::Type::kJson) return false;
-  bool covered = false;
-  for_each_covering(key.name(), [&](Entry& entry) { covered = covered || entry.index->definition().type == type; });
-  return covered;
+  return (type == store::Type::kHash || type == store::Type::kJson) && covers(key.name(), type);
 }
 
 void Indexes::key_changes(const store::Key& key) {
@@ -396,9 +399,20 @@ std::size_t Indexes::suspended_count() const {
       entries_, [this](const auto& entry) { return all_suspended_ || entry.second.poison_key.has_value(); }));
 }
 
-std::size_t Indexes::memory() const {
+std::size_t Indexes::abandoned_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(entries_, [this](const auto& entry) {
+    return entry.second.abandoned && !all_suspended_ && !entry.second.poison_key;
+  }));
+}
+
+std::size_t Indexes::live_memory() const {
   std::size_t bytes = 0;
   for (const auto& [name, entry] : entries_) bytes += entry.index == nullptr ? 0 : entry.index->memory();
+  return bytes;
+}
+
+std::size_t Indexes::memory() const {
+  std::size_t bytes = live_memory();
   for (const std::unique_ptr<Index>& index : garbage_) bytes += index->memory();
   return bytes;
 }

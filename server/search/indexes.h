@@ -67,8 +67,17 @@ class Indexes final : private store::KeyObserver {
   [[nodiscard]] std::size_t count() const { return entries_.size(); }
   [[nodiscard]] std::size_t incomplete_count() const;
   [[nodiscard]] std::size_t suspended_count() const;
+  // Returns the number of indexes that did not fit into this node's memory.
+  [[nodiscard]] std::size_t abandoned_count() const;
   // Returns an estimate in bytes, which includes the indexes that are being freed.
   [[nodiscard]] std::size_t memory() const;
+  // The same without the indexes that are being freed.
+  [[nodiscard]] std::size_t live_memory() const;
+  // Returns the size above which the largest index is abandoned. It is the largest number if the machine's memory is
+  // not known.
+  [[nodiscard]] std::uint64_t memory_max() const;
+  // Returns true if an index would hold a key of database 0 with this name, and with this type if one is given.
+  [[nodiscard]] bool covers(std::string_view name, std::optional<store::Type> type) const;
 
  private:
   struct Entry {
@@ -116,7 +125,6 @@ class Indexes final : private store::KeyObserver {
   std::size_t index_oldest_change();
   void update(std::string_view name);
   void update_entry(Entry& entry, std::string_view name, const store::Key* key);
-  [[nodiscard]] std::uint64_t memory_max() const;
   void enforce_memory_max();
   void begin_pass();
   [[nodiscard]] std::size_t continue_pass();

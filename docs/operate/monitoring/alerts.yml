@@ -236,12 +236,27 @@ groups:
           summary: The data on {{ $labels.instance }} use more than 90 % of maxmemory
           description: At the limit, keys are evicted or writes are refused, depending on maxmemory-policy.
       - alert: RedraftMachineMemoryFull
-        expr: redis_memory_used_rss_bytes > 0.9 * redis_total_system_memory_bytes
+        expr: redis_memory_used_rss_bytes > 0.9 * (redraft_usable_memory_bytes or redis_total_system_memory_bytes)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses more than 90 % of its machine's memory"
           description: The kernel kills the process when memory runs out. Set maxmemory, or move to a larger machine.
+      - alert: RedraftSearchMemoryFull
+        expr: >-
+          redraft_search_memory_bytes > 0.9 * (redraft_search_memory_max_bytes > 0)
+          or redraft_search_memory_bytes > 0.8 * (redraft_search_memory_available_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The search indexes on {{ $labels.instance }} are close to search-memory-max or to the machine's memory
+          description: At the limit, writes to indexed keys are refused. Without memory, the largest index is freed.
+      - alert: RedraftSearchIndexAbandoned
+        expr: redraft_search_abandoned_indexes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A search index did not fit into the memory of {{ $labels.instance }}, and its searches fail there
+          description: Drop the index, or add memory and restart the node.
       - alert: RedraftCopyDiffered
         expr: increase(redraft_audit_differences_total[1h]) > 0
         labels: {severity: warning}

@@ -80,6 +80,7 @@ void ClientLayer::reach_other_shards(OtherShards& shards) {
   config_sync_.reach_other_shards(shards);
   search_dispatch_.reach_other_shards(shards);
   proxy_limits_.reach_other_shards(shards);
+  commit_protocol_.participant().checks().use_index_memory(searches_.scans().memory());
   commit_protocol_.remote_queries().answer_info_with([this](const commands::Context& query) {
     Session stand_in(kNoSession, {});
     stand_in.proxy.sharded = true;
@@ -102,7 +103,7 @@ void ClientLayer::start(std::span<const UserChange> user_changes, bool has_clust
 }
 
 void ClientLayer::run_reads() {
-  searches_.indexes().catch_up();
+  searches_.scans().catch_up();
   blocked_reads_.wake();
   reply_order_.serve_passed_rounds();
   search_dispatch_.release();

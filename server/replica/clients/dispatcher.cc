@@ -125,7 +125,7 @@ Dispatcher::Run Dispatcher::begin_run(Session& session) {
   const bool sharded = state_.store()->shards().active();
   if (sharded ? !key_router_.admits_run(session) : starts_without_slots(state_.store(), settings_)) return {};
   return {.begun = true,
-          .writes = leads && !min_replicas_.refuses(session),
+          .writes = leads && !min_replicas_.refuses(session) && !handlers_.searches.indexes_are_full(),
           .limits_memory = group_.limits_memory(),
           .sharded = sharded};
 }
@@ -138,7 +138,7 @@ bool Dispatcher::pass_stages(Session& session, const Command* command, Arguments
   return pass_to_handler(session, *command, arguments);
 }
 
-// Applies maxmemory, min-replicas-to-write and the time limit for loading a function library.
+// Applies maxmemory, search-memory-max, min-replicas-to-write and the time limit for loading a function library.
 inline Dispatcher::Outcome Dispatcher::check_limits(Session& session, const Command& command, Arguments arguments) {
   const auto is_exempt = [&] {
     return key_router_.only_waits(session) || key_router_.runs_elsewhere(session, command, arguments);
@@ -147,6 +147,9 @@ inline Dispatcher::Outcome Dispatcher::check_limits(Session& session, const Comm
   const bool repeats_select = command.id == CommandId::kSelect && idempotency_.has_run(session);
   if (!repeats_select && memory_.out_of_memory(session, command) && !is_exempt()) {
     return refusals_.refuse(session, &command, "OOM command not allowed when used memory > 'maxmemory'.");
+  }
+  if (handlers_.searches.exceeds_index_memory(session, command, arguments) && !is_exempt()) {
+    return refusals_.refuse(session, &command, IndexMemory::kError);
   }
   const bool writes = command.id == CommandId::kExec ? session.transaction.changes_data : command.is(commands::kWrite);
   if (writes && min_replicas_.refuses(session) && !is_exempt()) {

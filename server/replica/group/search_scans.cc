@@ -143,6 +143,7 @@ void SearchScans::turn() {
   indexes_.set_lazy(!group_.raft_leads() && now_.monotonic_us >= eager_until_us_, now_.monotonic_us);
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
+  memory_.measure();
   if (!indexes_.building()) group_.state().record().note_indexes_complete();
   track_lag();
   if (jobs_.empty()) return;

@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "server/commands/search/prepared_search.h"
+#include "server/replica/group/index_memory.h"
 #include "server/replica/group/index_scan.h"
 #include "server/replica/slice.h"
 
@@ -38,6 +39,12 @@ class SearchScans {
         }) {}
 
   [[nodiscard]] search::Indexes& indexes() { return indexes_; }
+  [[nodiscard]] const IndexMemory& memory() const { return memory_; }
+  // Call this after entries were applied.
+  void catch_up() {
+    indexes_.catch_up();
+    memory_.measure();
+  }
   // Rebuilds all indexes from the store, at the start and after a snapshot was installed.
   void attach(store::Store& store);
   // Returns true while the node builds indexes because of `attach`, or for entries that it applies late. The
@@ -105,6 +112,7 @@ class SearchScans {
   Group& group_;
   const Time& now_;
   search::Indexes indexes_;
+  IndexMemory memory_{host_, group_, indexes_, now_};
   // The newest ReadIndex round that had passed when the node fell behind, which it does at `attach` and when it has no
   // leader for long. It is reset once the node has caught up and built all indexes.
   std::optional<std::uint64_t> behind_since_round_;

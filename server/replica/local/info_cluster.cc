@@ -112,6 +112,7 @@ void Info::raft() {
   number("raft_snapshot_time", view_.process.snapshot_s);
   number("raft_disk_bytes", view_.process.disk_bytes);
   number("raft_disk_free_bytes", view_.process.disk_free_bytes);
+  number("raft_usable_memory_bytes", view_.process.usable_memory_bytes);
 }
 
 // Shows the status that each node reports once a second, so that one node can be queried for all. A node that is down

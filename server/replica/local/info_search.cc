@@ -8,7 +8,10 @@ void Info::search() {
   number("search_incomplete_indexes", view_.search.incomplete_indexes);
   number("search_rebuilding", view_.search.rebuilding ? 1 : 0);
   number("search_suspended_indexes", view_.search.suspended_indexes);
+  number("search_abandoned_indexes", view_.search.abandoned_indexes);
   number("search_used_memory_indexes", view_.search.index_memory);
+  number("search_memory_max", setting_number("search-memory-max"));
+  number("search_memory_available", view_.search.available_memory);
   number("search_cursors", view_.search.cursors);
   number("search_used_memory_cursors", view_.search.cursor_memory);
 }

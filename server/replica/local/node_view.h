@@ -75,6 +75,8 @@ struct SearchView {
   std::uint64_t cursor_memory = 0;
   bool rebuilding = false;
   std::uint64_t suspended_indexes = 0;
+  std::uint64_t abandoned_indexes = 0;
+  std::uint64_t available_memory = 0;  // for indexes on this machine; 0 if it is not known
 };
 
 // The comparison of all nodes' data.

@@ -258,6 +258,9 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.search = {searches.indexes().count(), searches.indexes().incomplete_count(), searches.indexes().memory(),
                  searches.cursors().count(), searches.cursors().memory(),           searches.scans().rebuilding()};
   view.search.suspended_indexes = searches.indexes().suspended_count();
+  view.search.abandoned_indexes = searches.indexes().abandoned_count();
+  if (const std::uint64_t bytes = searches.indexes().memory_max(); bytes != UINT64_MAX)
+    view.search.available_memory = bytes;
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
                      view.search.cursor_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();

@@ -436,6 +436,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("archive-interval", kOurs | kAtStart, "60", 1, kUintMax),
     integer("archive-days", kOurs | kAtStart, "0", 0, 36500),
     memory("disk-reserve", kOurs | kAtStart, "16777216", 0, kLongMax, {}, take_number<&Values::disk_reserve>),
+    memory("search-memory-max", kOurs | kCluster, "0", 0, kLongMax),
     memory("script-memory-max", kOurs | kCluster, "134217728", 1 << 20, 512 << 20),
     integer("script-steps-max", kOurs | kCluster, "300000000", 1000, kLongMax),
     memory("snapshot-log-bytes", kOurs, "268435456", 1 << 20, kLongMax, {},

@@ -192,6 +192,7 @@ TEST_F(DerivedIndexes, AnIndexThatDoesNotFitIsAbandonedUntilItIsRebuilt) {
     EXPECT_TRUE(indexes_.find("wide").error().message.starts_with("OOM "));
     EXPECT_EQ(settled().index->document_count(), 1000U);
     EXPECT_EQ(indexes_.incomplete_count(), 1U);
+    EXPECT_EQ(indexes_.abandoned_count(), 1U);
     EXPECT_LT(indexes_.memory(), machine_bytes_ / 4);
   }
   for (int i = 100; i < 1000; ++i) store_.remove(0, "d:" + std::to_string(i));

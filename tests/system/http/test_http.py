@@ -102,6 +102,11 @@ class HttpPort(unittest.TestCase):
                  "MembersChanged": {"redraft_member_changes_total": "0x10 1x10"},
                  "NodeCutOff": {"redraft_peer_down_seconds": "0+60x20"},
                  "SnapshotFailing": {"redis_rdb_last_bgsave_status": "0x20"},
+                 "SearchMemoryFull": {"redraft_search_memory_bytes": "95x20",
+                                      "redraft_search_memory_max_bytes": "100x20"},
+                 "SearchIndexAbandoned": {"redraft_search_abandoned_indexes": "1x20"},
+                 "MachineMemoryFull": {"redis_memory_used_rss_bytes": "95x20", "redraft_usable_memory_bytes": "100x20",
+                                       "redis_total_system_memory_bytes": "1000x20"},
                  "MigrationIncomplete": {"redraft_source_left_out": "1x20"},
                  "MigrationStalled": {"redraft_source_link_up": "0x20", "redraft_source_dump_left_bytes": "9x20"},
                  "WritesSlow": {f'redraft_commit_duration_seconds_bucket{{le="{bound}"}}': values

@@ -9,6 +9,13 @@
 #include "server/search/registry.h"
 
 namespace redraft::replica {
+namespace {
+
+bool builds_index(const commands::Command& command) {
+  return command.id == commands::CommandId::kFtCreate || command.id == commands::CommandId::kFtAlter;
+}
+
+}  // namespace
 
 SearchDispatch::SearchDispatch(const ClientServices& services, ReadyQueue& ready, Redirects& redirects,
                                Refusals& refusals, ForwardedChanges& forwarded, Writes& writes, Reads& reads,
@@ -56,6 +63,7 @@ bool SearchDispatch::dispatch_change(Session& session, const commands::Command& 
                                          : commands::check_index_change(*state_.store(), group_.feature_level(),
                                                                         session.db, command, arguments);
     if (!valid) error = valid.error().message;
+    if (valid && builds_index(command) && indexes_are_full()) error = IndexMemory::kError;
   }
   if (!error.empty()) {
     if (!has_passed_barrier(session)) return false;
@@ -104,6 +112,13 @@ void SearchDispatch::forward(Session& session, const commands::Command& command,
   output_.count(session, command);
   session.blocking.for_replicas = false;
   forwarded_.propose_or_forward(session, kForwarded, std::vector<std::string_view>(words.begin(), words.end()));
+}
+
+bool SearchDispatch::exceeds_index_memory(const Session& session, const commands::Command& command,
+                                          Arguments arguments) const {
+  if (!indexes_are_full()) return false;
+  if (builds_index(command)) return session.transaction.open && group_.leading();
+  return searches_.scans().memory().refuses(session.transaction.selected_db.value_or(session.db), command, arguments);
 }
 
 bool SearchDispatch::is_building(std::string_view index) const {

@@ -38,6 +38,13 @@ class SearchDispatch {
   // for an index. EXEC could only finish the build while all other clients wait.
   bool hold_queued(Session& session, Arguments arguments);
 
+  // Returns true while the indexes have reached search-memory-max.
+  [[nodiscard]] bool indexes_are_full() const { return searches_.scans().memory().is_full(); }
+  // Returns true if the command must be refused for that reason. `dispatch` decides about FT.CREATE and FT.ALTER,
+  // unless they are queued in a transaction.
+  [[nodiscard]] bool exceeds_index_memory(const Session& session, const commands::Command& command,
+                                          Arguments arguments) const;
+
   // Resumes the held sessions whose wait is over.
   void release();
   // Called after a change of leadership has cancelled the ReadIndex rounds.

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "server/commands/memory_claims.h"
+#include "server/replica/group/index_memory.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/split_replies.h"
@@ -26,6 +27,10 @@ bool awaits_stored_reply(const LockTerms& terms, const store::ShardState& shards
 
 LockChecks::Verdict LockChecks::admit(const ShardStep& request) {
   if (request.needs_memory && lacks_memory(0)) return {StepOutcome::kOutOfMemory};
+  const auto adds_to_full_index = [&](const std::string& key) { return index_memory_->refuses_key(request.db, key); };
+  if (request.needs_memory && index_memory_ != nullptr && std::ranges::any_of(request.keys, adds_to_full_index)) {
+    return refusal_with(IndexMemory::kError);
+  }
   const std::optional<LockTerms> terms = request.terms();
   if (!terms) return {};
   if (const auto* const skipped = group_.state().skipped().refusal(terms->fingerprint, group_.clock_ms())) {

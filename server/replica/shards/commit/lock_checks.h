@@ -11,6 +11,8 @@
 
 namespace redraft::replica {
 
+class IndexMemory;
+
 // Makes the checks for another shard's request that this shard makes for the writes of its own clients. They all come
 // before the grant, because a participant cannot refuse a part that has committed.
 class LockChecks {
@@ -27,6 +29,8 @@ class LockChecks {
       : group_(group), channel_(channel), proposed_(proposed) {}
 
   void set_write_error(WriteError write_error) { write_error_ = std::move(write_error); }
+  // `memory` must outlive the last request.
+  void use_index_memory(const IndexMemory& memory) { index_memory_ = &memory; }
 
   // Checks a kLock before it is logged. If it passes, its memory is reserved for as long as it is proposed or held.
   [[nodiscard]] Verdict admit(const ShardStep& request);
@@ -45,6 +49,7 @@ class LockChecks {
   StepChannel& channel_;
   const store::LockTable& proposed_;
   WriteError write_error_;
+  const IndexMemory* index_memory_ = nullptr;
   std::map<AttemptId, std::uint64_t> reserved_;
 };
 
