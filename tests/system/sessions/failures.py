@@ -1,6 +1,5 @@
 """Failures of a leader that spare the clients' node."""
 
-import functools
 import signal
 import time
 
@@ -45,27 +44,24 @@ def other_leader(group, spared):
 
 
 def fail_leader(cluster, group, spared, fault):
-    """Makes the leader fail, and begins to bring it back once another node leads. Returns an upper bound for the
-    seconds without a leader."""
+    """Makes the leader fail, and begins to bring it back once another node leads."""
     leader = other_leader(group, spared)
     others = [node for node in group if node is not leader]
-    began = time.monotonic()
     if fault == PARTITION:
         cluster.isolate(leader)
-        bring_back = cluster.heal
+        leader_of(others)
+        cluster.heal()
     elif fault == PAUSE:
         leader.signal(signal.SIGSTOP)
-        bring_back = functools.partial(leader.signal, signal.SIGCONT)
+        leader_of(others)
+        leader.signal(signal.SIGCONT)
     else:
         if fault == PAUSE_AND_KILL:
             leader.signal(signal.SIGSTOP)
             time.sleep(0.1)  # lets more requests pile up; no assertion depends on it
         leader.kill()
-        bring_back = leader.start
-    leader_of(others)
-    leaderless = time.monotonic() - began
-    bring_back()
-    return leaderless
+        leader_of(others)
+        leader.start()
 
 
 def wait_until_whole(group):

@@ -5,7 +5,6 @@ import contextlib
 import itertools
 import os
 import random
-import re
 import tempfile
 import time
 import unittest
@@ -24,8 +23,6 @@ from tls.certificates import Authority, SecureConnection
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 REPEATS = 10 if LONG else 1
 SNAPSHOTS = ("--snapshot-log-entries", 50, "--snapshot-tail-entries", 10)
-LEADERLESS_MAX = 4  # a proxy waits 5 s, of which it needs some to find the leader of another shard
-NO_LEADER = re.compile("CLUSTERDOWN|INDOUBT")
 
 
 class Generated(unittest.TestCase):
@@ -37,14 +34,8 @@ class Generated(unittest.TestCase):
         with self.no_message_twice(home):
             clients.resume()
             time.sleep(self.rng.uniform(0.03, 0.15))  # varies the moment of the fault within the pipelines
-            leaderless = fail_leader(cluster, group, home, fault)
-            try:
-                clients.advance()
-            except AssertionError:
-                errors = [client.error for client in clients.all if client.error]
-                if leaderless > LEADERLESS_MAX and errors and all(map(NO_LEADER.search, errors)):
-                    self.skipTest(f"the election took {leaderless:.1f} s, which is longer than a proxy waits")
-                raise
+            fail_leader(cluster, group, home, fault)
+            clients.advance()
         wait_until_whole(group)
 
     @contextlib.contextmanager
