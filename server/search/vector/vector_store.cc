@@ -7,6 +7,7 @@
 #include <bit>
 #include <cmath>
 #include <cstdlib>
+#include <cstring>
 #include <limits>
 
 #include "base/check.h"
@@ -47,9 +48,11 @@ std::size_t VectorStore::memory_for(std::size_t capacity) const {
   return bytes_for(capacity) + capacity * (sizeof(Owner) + norm_size + (planes_ == 2 ? sizeof(PlaneError) : 0));
 }
 
-VectorBlock* VectorStore::address(Slot slot, std::size_t plane) const {
-  const Chunk& chunk = chunks_[slot >> shift_];
-  return chunk.blocks.get() + (plane * chunk.capacity + (slot & mask_)) * blocks_;
+const VectorBlock* VectorStore::whole(Slot slot, std::vector<VectorBlock>& scratch) const {
+  if (planes_ == 1) return address(slot);
+  scratch.resize(block_count(space_));
+  join_planes(address(slot, 0), address(slot, 1), scratch);
+  return scratch.data();
 }
 
 void VectorStore::grow(Chunk& chunk, std::size_t capacity) {
@@ -76,7 +79,7 @@ void VectorStore::release(Chunk& chunk) {
 }
 
 VectorStore::Slot VectorStore::add(const Vector& vector, Owner owner) {
-  ensure(vector.space() == space_ && owner != kNoOwner, "a stored vector has its field's type and an owner");
+  ensure(vector.space() == space_ && owner < kUnowned, "a stored vector has its field's type and an owner");
   if (open_.empty() && released_.empty()) {
     ensure(chunks_.size() < (UINT32_MAX >> shift_), "a field has fewer vectors than 32 bits can number");
     open_.insert(chunks_.size());
@@ -128,13 +131,53 @@ void VectorStore::remove(Slot slot) {
   }
 }
 
-double VectorStore::to_distance(double sum, const Vector& query, Slot slot) const {
+bool VectorStore::holds(Slot slot, const Vector& vector) const {
+  return std::memcmp(whole(slot, joined_), vector.blocks().data(), space_.blob_size()) == 0;
+}
+
+Vector VectorStore::vector_at(Slot slot) const {
+  return *Vector::from_blob(space_, {reinterpret_cast<const char*>(whole(slot, joined_)), space_.blob_size()});
+}
+
+void VectorStore::add_owner(Slot slot, Owner owner) {
+  Owner& first = chunks_[slot >> shift_].owners[slot & mask_];
+  if (first == kUnowned) {
+    first = owner;
+    return;
+  }
+  ensure(first <= owner, "the owners of a vector are added in ascending order");
+  more_owners_.emplace(slot, owner);
+}
+
+bool VectorStore::remove_owner(Slot slot, Owner owner) {
+  Owner& first = chunks_[slot >> shift_].owners[slot & mask_];
+  const auto other = more_owners_.lower_bound({slot, owner});
+  const bool has_other = other != more_owners_.end() && other->first == slot;
+  ensure(first == owner || (has_other && other->second == owner), "only an owner of a vector is removed from it");
+  if (first == owner) first = has_other ? other->second : kUnowned;
+  if (has_other) more_owners_.erase(other);
+  return !has_other;
+}
+
+VectorStore::Owner VectorStore::list_owners(Slot slot, Owner from, std::vector<Owner>& owners) const {
+  constexpr std::size_t kListedMax = 256;
+  if (slot >= slot_end() || (slot & mask_) >= chunks_[slot >> shift_].owners.size()) return kNoOwner;
+  if (const Owner first = owner(slot); first >= from && first < kUnowned) owners.push_back(first);
+  std::size_t listed = 0;
+  for (auto at = more_owners_.lower_bound({slot, from}); at != more_owners_.end() && at->first == slot; ++at) {
+    owners.push_back(at->second);
+    if (++listed == kListedMax) return at->second + 1;
+  }
+  return kNoOwner;
+}
+
+double VectorStore::to_distance(double sum, double squared_norm, Slot slot) const {
   double result = sum;
   if (space_.metric == Metric::kIp) {
     result = 1 - sum;
   } else if (space_.metric == Metric::kCosine) {
     // The root of the product, unlike the product of the roots, puts a vector at exactly 0 from itself.
-    const double norms = std::sqrt(query.squared_norm() * chunks_[slot >> shift_].squared_norms[slot & mask_]);
+    const double norms = std::sqrt(squared_norm * chunks_[slot >> shift_].squared_norms[slot & mask_]);
     result = norms == 0 ? 1 : std::clamp(1 - sum / norms, 0.0, 2.0);
   }
   if (std::isnan(result)) return std::numeric_limits<double>::infinity();
@@ -145,6 +188,24 @@ double VectorStore::distance(const Vector& query, Slot slot, double bound) const
   double result = 0;
   distances(query, {&slot, 1}, {&result, 1}, bound);
   return result;
+}
+
+double VectorStore::distance(Slot left, Slot right) const {
+  const VectorBlock* const other = whole(right, other_joined_);
+  double sum = 0;
+  kernel_(whole(left, joined_), block_count(space_), {&other, 1}, &sum);
+  const bool has_norms = space_.metric == Metric::kCosine;
+  return to_distance(sum, has_norms ? chunks_[left >> shift_].squared_norms[left & mask_] : 0, right);
+}
+
+void VectorStore::coarse_sums(const VectorBlock* query, std::span<const Slot> slots, double* sums) const {
+  compute_sums(planes_ == 2 ? plane_kernel_ : kernel_, query, slots, sums);
+}
+
+double VectorStore::coarse_norm(const VectorBlock* vector) const {
+  double sum = 0;
+  (planes_ == 2 ? plane_kernel_ : kernel_)(vector, blocks_, {&vector, 1}, &sum);
+  return std::sqrt(sum);
 }
 
 void VectorStore::compute_sums(Kernel kernel, const VectorBlock* query, std::span<const Slot> slots,
@@ -162,7 +223,7 @@ void VectorStore::distances(const Vector& query, std::span<const Slot> slots, st
   ensure(query.space() == space_ && out.size() >= slots.size(), "a query has its field's type and room for results");
   if (planes_ == 1) {
     compute_sums(kernel_, query.blocks().data(), slots, out.data());
-    for (std::size_t i = 0; i < slots.size(); ++i) out[i] = to_distance(out[i], query, slots[i]);
+    for (std::size_t i = 0; i < slots.size(); ++i) out[i] = to_distance(out[i], query.squared_norm(), slots[i]);
     return;
   }
 
@@ -174,12 +235,13 @@ void VectorStore::distances(const Vector& query, std::span<const Slot> slots, st
     const Slot slot = slots[i];
     const PlaneError error = chunks_[slot >> shift_].errors[slot & mask_];
     if (estimated && std::isfinite(error.slack)) {
-      out[i] = to_distance(nearest_possible_sum(space_.metric, out[i], query.plane_error(), error), query, slot);
+      const double sum = nearest_possible_sum(space_.metric, out[i], query.plane_error(), error);
+      out[i] = to_distance(sum, query.squared_norm(), slot);
       if (out[i] > bound) continue;
     }
     join_planes(address(slot, 0), address(slot, 1), joined_);
     kernel_(query.blocks().data(), joined_.size(), {&joined, 1}, &out[i]);
-    out[i] = to_distance(out[i], query, slot);
+    out[i] = to_distance(out[i], query.squared_norm(), slot);
   }
 }
 
@@ -188,7 +250,7 @@ VectorStore::Slot VectorStore::used_slots(Slot from, std::size_t count, std::vec
   for (; count > 0 && from < slot_end(); --count) {
     if ((from & mask_) >= chunks_[from >> shift_].owners.size()) {
       from |= mask_;  // the rest of this chunk is unused
-    } else if (owner(from) != kNoOwner) {
+    } else if (owner(from) < kUnowned) {
       slots.push_back(from);
     }
     ++from;
@@ -197,6 +259,8 @@ VectorStore::Slot VectorStore::used_slots(Slot from, std::size_t count, std::vec
 }
 
 bool VectorStore::free_some() {
+  for (int i = 0; i < 1000 && !more_owners_.empty(); ++i) more_owners_.erase(more_owners_.begin());
+  if (!more_owners_.empty()) return true;
   if (chunks_.empty()) return false;
   release(chunks_.back());
   chunks_.pop_back();
