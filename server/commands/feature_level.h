@@ -43,6 +43,7 @@ enum FeatureLevel : std::uint8_t {
   // Subnormal numbers, close cases of Lua's math functions and tonumber do not depend on the C library.
   // FT.DROPINDEX DD and FT.DROP keep the keys that Redis would not have indexed, and are refused if SKIPINITIALSCAN may
   // have skipped keys. FT.CREATE does not store that option if there is nothing to skip.
+  // An index that gets its first HNSW field is marked as having graphs.
   // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail. JSON.MSET and JSON.GET with many
   // paths are charged other steps and working memory. requirepass is logged and stored as a hash
   // (replica/state/password_hash.h). A skipped command stays on record for as long as it is refused. Members tell each

@@ -32,7 +32,8 @@ target_link_libraries(state PUBLIC settings commands store raft resp basics PRIV
 add_library(disk
   disk/archive.cc disk/archive_contents.cc disk/archive_feed.cc disk/archive_folder.cc disk/archive_log.cc
   disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc
-  disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/legacy_archive.cc
+  disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/graph_files.cc
+  disk/legacy_archive.cc
   disk/incoming_directory.cc disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc
   disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc)
@@ -54,7 +55,7 @@ add_library(group
   group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
   group/poison_reads.cc group/poison_recovery.cc group/skip_decisions.cc
   group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/start_over.cc
-  group/index_memory.cc group/index_scan.cc group/search_scans.cc)
+  group/graph_builder.cc group/index_memory.cc group/index_scan.cc group/search_scans.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 
 add_subdirectory(shards)

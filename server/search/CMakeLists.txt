@@ -13,7 +13,7 @@ add_library(search
   best_hits.cc candidates.cc definition.cc dictionary.cc document.cc evaluator.cc explain.cc field_indexes.cc geo.cc
   index.cc index_data.cc info.cc key_rules.cc loader.cc matcher.cc number_tree.cc plan.cc postings.cc query_options.cc
   query_parser.cc query_text.cc search_merge.cc search_request.cc search_scan.cc tag_values.cc text.cc text_table.cc
-  schema_check.cc value_clauses.cc
+  schema_check.cc value_clauses.cc vector_sources.cc
   phonetic.cc scoring.cc sieve.cc sorted_terms.cc statistics.cc term_walk.cc word_index.cc)
 target_link_libraries(search
   PUBLIC json search_expressions search_rows search_vector store

@@ -56,6 +56,11 @@ class BestHits {
   [[nodiscard]] double cutoff_number() const {
     return cutoff_ ? cutoff_->mapped().rank.number : std::numeric_limits<double>::infinity();
   }
+  // Returns the number of the page's last hit, or infinity while the page is not full.
+  [[nodiscard]] double last_number() const {
+    const bool is_full = !tiers_[kPage].empty() && tiers_[kPage].size() == capacities_[kPage];
+    return is_full ? (*tiers_[kPage].rbegin())->rank.number : std::numeric_limits<double>::infinity();
+  }
   [[nodiscard]] bool contains(DocumentId id) const { return entries_.contains(id); }
   // Requires `admits` and a key that has no entry.
   void add(const Rank& rank, DocumentId id, double score, std::vector<double> distances);

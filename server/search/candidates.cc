@@ -1,12 +1,12 @@
 #include "server/search/candidates.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <string>
 
 #include "server/search/syntax.h"
 #include "server/search/term_walk.h"
+#include "server/search/vector_sources.h"
 
 namespace redraft::search {
 namespace {
@@ -94,34 +94,6 @@ class TermSource final : public CandidateSource {
   DocumentId from_ = 0;
 };
 
-class VectorSource final : public CandidateSource {
- public:
-  VectorSource(const VectorStore& vectors, const Vector& vector, const double& radius)
-      : vectors_(vectors), vector_(vector), radius_(radius), end_(vectors.slot_end()) {}
-
-  bool read(std::vector<DocumentId>& ids, std::size_t& steps) override {
-    if (from_ >= std::min(end_, vectors_.slot_end())) return false;
-    std::array<double, 256> distances;
-    const std::size_t count = std::clamp<std::size_t>(4096 / vectors_.steps_per_distance(), 8, distances.size());
-    from_ = vectors_.used_slots(from_, count, slots_);
-    const double radius = radius_;
-    vectors_.distances(vector_, slots_, std::span(distances).first(slots_.size()), radius);
-    for (std::size_t i = 0; i < slots_.size(); ++i) {
-      if (distances[i] <= radius) ids.push_back(vectors_.owner(slots_[i]));
-    }
-    charge_steps(steps, 2 + slots_.size() * vectors_.steps_per_distance());
-    return true;
-  }
-
- private:
-  const VectorStore& vectors_;
-  const Vector& vector_;
-  const double& radius_;
-  VectorStore::Slot from_ = 0;
-  VectorStore::Slot end_;
-  std::vector<VectorStore::Slot> slots_;
-};
-
 }  // namespace
 
 std::unique_ptr<CandidateSource> open_source(const Clause& clause, const IndexData& index) {
@@ -138,11 +110,6 @@ std::unique_ptr<CandidateSource> open_source(const Clause& clause, const IndexDa
     default:
       return std::make_unique<TermSource>(clause, index);
   }
-}
-
-std::unique_ptr<CandidateSource> open_vector_source(const VectorStore& vectors, const Vector& vector,
-                                                    const double& radius) {
-  return std::make_unique<VectorSource>(vectors, vector, radius);
 }
 
 }  // namespace redraft::search

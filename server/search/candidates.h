@@ -21,8 +21,5 @@ class CandidateSource {
 
 // Requires one of the sources of a CandidatePlan.
 [[nodiscard]] std::unique_ptr<CandidateSource> open_source(const Clause& clause, const IndexData& index);
-// Lists the documents that have a vector within `radius` of `vector`. The caller may reduce the radius between calls.
-[[nodiscard]] std::unique_ptr<CandidateSource> open_vector_source(const VectorStore& vectors, const Vector& vector,
-                                                                  const double& radius);
 
 }  // namespace redraft::search

@@ -314,6 +314,13 @@ std::string_view kind_name(FieldKind kind) {
   return kKindNames[static_cast<std::size_t>(kind)];
 }
 
+std::size_t VectorOptions::tuning_or(std::string_view name, std::size_t otherwise) const {
+  for (const auto& [given, text] : tuning) {
+    if (is_word(given, name)) return parse_count(text).value_or(otherwise);
+  }
+  return otherwise;
+}
+
 std::optional<std::size_t> Definition::find_field(std::string_view attribute) const {
   for (std::size_t i = 0; i < fields.size(); ++i) {
     if (fields[i].name == attribute) return i;

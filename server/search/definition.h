@@ -29,8 +29,11 @@ struct VectorOptions {
   std::string type;
   std::size_t dimensions = 0;
   std::string metric;
-  // Parameters such as M and EF_CONSTRUCTION, which are kept for FT.INFO and have no effect on an exact scan.
+  // The optional parameters. Only M, EF_CONSTRUCTION and EF_RUNTIME have an effect, and the rest is kept for FT.INFO.
   std::vector<std::pair<std::string, std::string>> tuning;
+
+  // Returns the value of an integer parameter, whose name may have any case.
+  [[nodiscard]] std::size_t tuning_or(std::string_view name, std::size_t otherwise) const;
 };
 
 struct Field {
@@ -65,7 +68,10 @@ struct Definition {
   std::vector<std::string> options;                    // such as NOOFFSETS; kept for FT.INFO
   bool skip_initial_scan = false;
   std::vector<Field> fields;
+  // The HNSW fields have graphs. The registry sets this, and it is no part of FT.CREATE.
+  bool has_graphs = false;
 
+  [[nodiscard]] bool has_graph(const Field& field) const { return has_graphs && field.vector.algorithm == "HNSW"; }
   [[nodiscard]] bool is_json() const { return type == store::Type::kJson; }
   [[nodiscard]] bool covers_name(std::string_view key_name) const {
     for (const std::string& prefix : prefixes) {

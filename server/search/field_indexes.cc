@@ -20,6 +20,13 @@ void release_if_large(Buffer& buffer) {
   if (buffer.capacity() > 4096) Buffer().swap(buffer);
 }
 
+std::unique_ptr<Graph> make_graph(VectorStore& vectors, const VectorOptions& given) {
+  const GraphOptions usual;
+  return std::make_unique<Graph>(
+      vectors, GraphOptions{given.tuning_or("M", usual.degree), given.tuning_or("EF_CONSTRUCTION", usual.build_width),
+                            given.tuning_or("EF_RUNTIME", usual.width)});
+}
+
 }  // namespace
 
 VectorSpace space_of(const Field& field) {
@@ -40,6 +47,7 @@ FieldIndexes::FieldIndexes(const Definition& definition, const std::uint64_t& se
     const Field& field = definition.fields[i];
     if (field.kind == FieldKind::kTag) fields_[i].tags = std::make_unique<Dictionary>(seed);
     if (field.kind == FieldKind::kVector) fields_[i].vectors = std::make_unique<VectorStore>(space_of(field));
+    if (definition.has_graph(field)) fields_[i].graph = make_graph(*fields_[i].vectors, field.vector);
     if (!definition.is_json()) continue;
     // A path that this release cannot parse makes every document an indexing failure.
     if (Result<json::Path> path = parse_field_path(field.identifier)) fields_[i].path = *std::move(path);
@@ -52,6 +60,7 @@ std::size_t FieldIndexes::memory() const {
     bytes += sizeof(OfField) + field.numbers.memory();
     if (field.tags != nullptr) bytes += field.tags->memory();
     if (field.vectors != nullptr) bytes += field.vectors->memory();
+    if (field.graph != nullptr) bytes += field.graph->nodes().memory();
   }
   return bytes;
 }
@@ -236,7 +245,9 @@ FieldIndexes::Outcome FieldIndexes::add_vector(std::size_t field, const std::opt
   vector_bytes_ += vector->blocks().size_bytes();
   if (!take_values(1) || vector_bytes_ > kDocumentVectorBytesMax) return Outcome::kTooMany;
   steps_.step(vector->blocks().size_bytes());
-  cells_.push_back({.slot = fields_[field].vectors->add(*vector, header_.id)});
+  const OfField& own = fields_[field];
+  cells_.push_back(
+      {.slot = own.graph ? own.graph->nodes().add(*vector, header_.id) : own.vectors->add(*vector, header_.id)});
   return Outcome::kAdded;
 }
 
@@ -267,6 +278,8 @@ void FieldIndexes::remove_field(std::size_t field, const Document& document, con
     } else if (options.kind == FieldKind::kGeo) {
       own.numbers.erase({GeoPoint{cells[i].number, cells[i + 1].number}.key(), document.id});
       ++i;
+    } else if (own.graph != nullptr) {
+      own.graph->nodes().remove(cells[i].slot, document.id);
     } else {
       own.vectors->remove(cells[i].slot);
     }
@@ -285,7 +298,10 @@ bool FieldIndexes::free_some(std::size_t& steps) {
   while (!fields_.empty() && steps > 0) {
     OfField& field = fields_.back();
     if (!field.numbers.free_some(steps) || (field.tags != nullptr && !field.tags->free_some(steps))) return false;
-    if (field.vectors != nullptr) {
+    if (field.graph != nullptr) {
+      if (!field.graph->nodes().free_some()) field.graph.reset();
+      charge_steps(steps, kStepsForVectorChunk);
+    } else if (field.vectors != nullptr) {
       if (!field.vectors->free_some()) field.vectors.reset();
       charge_steps(steps, kStepsForVectorChunk);
     } else {

@@ -14,7 +14,7 @@
 #include "server/search/document.h"
 #include "server/search/number_tree.h"
 #include "server/search/text.h"
-#include "server/search/vector/vector_store.h"
+#include "server/search/vector/graph.h"
 #include "server/search/word_index.h"
 #include "server/store/breather.h"
 #include "server/store/packed.h"
@@ -39,6 +39,7 @@ class FieldIndexes {
     std::unique_ptr<Dictionary> tags;
     NumberTree numbers;  // also for points
     std::unique_ptr<VectorStore> vectors;
+    std::unique_ptr<Graph> graph;  // if it exists, `vectors` changes only through it
     Postings missing;  // with INDEXMISSING
   };
 

@@ -31,6 +31,16 @@ std::size_t Index::memory() const {
   return sizeof(IndexData) + data_->document_memory() + data_->fields().memory();
 }
 
+Graph* Index::graph(std::size_t field) {
+  return data_->fields()[field].graph.get();
+}
+
+void ExactQueries::hide_graphs(bool hidden) {
+  for (std::size_t field = 0; field < index_.definition().fields.size(); ++field) {
+    if (Graph* const graph = index_.graph(field)) graph->set_hidden(hidden);
+  }
+}
+
 bool Index::free_some(std::size_t steps) {
   return data_->free_some(steps);
 }

@@ -14,10 +14,11 @@ class Key;
 
 namespace redraft::search {
 
+class Graph;
 class IndexData;
 
 // The search index of one definition over the keys of database 0. It is derived from the store and is node-local. It
-// holds no pointer into the store, and needs no background work: each update also reclaims the space of earlier ones.
+// holds no pointer into the store, and only its graphs need background work.
 class Index {
  public:
   // Work on one huge value yields to `breather`, which must outlive the index.
@@ -39,6 +40,9 @@ class Index {
   // Returns an estimate in bytes, in time that does not depend on the number of documents.
   [[nodiscard]] std::size_t memory() const;
 
+  // Returns the HNSW graph of a field, or null.
+  [[nodiscard]] Graph* graph(std::size_t field);
+
   // Frees about `steps` blocks of memory, and returns true when nothing is left. After the first call, only this
   // function, `memory` and the destructor may be used. A scan may outlive its index.
   [[nodiscard]] bool free_some(std::size_t steps);
@@ -48,6 +52,20 @@ class Index {
 
  private:
   std::unique_ptr<IndexData> data_;
+};
+
+// While this object lives, the index answers all queries exactly, so that they do not depend on this node's graphs.
+class ExactQueries {
+ public:
+  explicit ExactQueries(Index& index) : index_(index) { hide_graphs(true); }
+  ~ExactQueries() { hide_graphs(false); }
+  ExactQueries(const ExactQueries&) = delete;
+  ExactQueries& operator=(const ExactQueries&) = delete;
+
+ private:
+  void hide_graphs(bool hidden);
+
+  Index& index_;
 };
 
 }  // namespace redraft::search

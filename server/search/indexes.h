@@ -35,6 +35,9 @@ class Indexes final : private store::KeyObserver {
     bool complete = false;            // it is built and no change is deferred; only then may it be scanned
   };
 
+  // Changes whenever an index is created, rebuilt or dropped.
+  using Version = std::pair<std::uint64_t, std::size_t>;
+
   // Returns the bytes of memory that the process can use, or 0 if it is not known.
   using MachineMemory = std::function<std::uint64_t()>;
 
@@ -65,6 +68,12 @@ class Indexes final : private store::KeyObserver {
   // not fit into this node's memory, or if it is suspended after crashes of the indexer.
   [[nodiscard]] Result<View> find(std::string_view name) const;
   [[nodiscard]] std::size_t count() const { return entries_.size(); }
+  [[nodiscard]] std::vector<std::string_view> names() const {
+    std::vector<std::string_view> all;
+    for (const auto& [name, entry] : entries_) all.push_back(name);
+    return all;
+  }
+  [[nodiscard]] Version version() const { return {last_id_, entries_.size()}; }
   [[nodiscard]] std::size_t incomplete_count() const;
   [[nodiscard]] std::size_t suspended_count() const;
   // Returns the number of indexes that did not fit into this node's memory.

@@ -44,6 +44,7 @@ class InfoScan final : public Scan {
     for (std::size_t i = 0; i < data.definition().fields.size(); ++i) {
       if (fields[i].tags != nullptr) totals.records += fields[i].tags->records();
       if (fields[i].vectors != nullptr) totals.vector_bytes += fields[i].vectors->memory();
+      if (fields[i].graph != nullptr) totals.vector_bytes += fields[i].graph->nodes().memory();
     }
     totals.inverted_bytes = fields.memory() - totals.vector_bytes;
     for (const std::uint64_t* total : totals.all()) result_.count(*total);
@@ -109,10 +110,7 @@ void write_vector_options(InfoMap& map, const VectorOptions& vector) {
   map.key("distance_metric").simple(vector.metric);
   if (vector.algorithm == "FLAT") return;
   const auto write_tuning = [&](std::string_view name, std::size_t value) {
-    for (const auto& [given, text] : vector.tuning) {
-      if (is_word(given, name)) value = parse_count(text).value_or(value);
-    }
-    map.count(name, value);
+    map.count(name, vector.tuning_or(name, value));
   };
   if (vector.algorithm == "HNSW") {
     write_tuning("M", 16);

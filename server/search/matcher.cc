@@ -15,6 +15,7 @@
 #include "server/search/index_data.h"
 #include "server/search/sieve.h"
 #include "server/search/syntax.h"
+#include "server/search/vector_sources.h"
 
 namespace redraft::search {
 
@@ -61,6 +62,7 @@ class Matcher::State {
     writes_max_ = index_->counts().indexed;
     sieve_ = nullptr;
     if (nearest_ && query_.nearest->count == 0) return;
+    if (nearest_ && (source_ = graph_passes_.open(*index_, *query_.nearest, plan.cost, *nearest_))) return;
     if (nearest_ && plan.cost > index_->counts().indexed / 4 * 3) {
       // Reading all vectors in memory order is faster than finding most of them through their documents.
       source_ = open_vector_source(*index_->fields()[query_.nearest->field].vectors, *query_.nearest->vector, radius_);
@@ -182,7 +184,7 @@ class Matcher::State {
   bool publish_nearest() {
     if (!nearest_) return true;
     withdraw_nearest();
-    if (nearest_->has_run_short()) {
+    if (nearest_->has_run_short() || graph_passes_.has_run_short(*nearest_)) {
       nearest_->widen();
       begin_pass();
       return false;
@@ -206,6 +208,7 @@ class Matcher::State {
   std::optional<Scoring> scoring_;
   std::optional<Evaluator> evaluator_;
   DocumentId seen_id_ = 0;
+  GraphPasses graph_passes_;
 
   // The pass.
   DocumentId pass_end_ = 0;

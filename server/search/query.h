@@ -51,9 +51,13 @@ class Vector;
 
 // The part of a query after `=>[KNN`.
 struct Nearest {
+  enum class Policy : std::uint8_t { kCheaper, kScan, kGraph };  // HYBRID_POLICY
+
   std::size_t count = 0;
   std::size_t field = 0;
   std::shared_ptr<const Vector> vector;
+  std::size_t width = 0;  // EF_RUNTIME, or 0
+  Policy policy = Policy::kCheaper;
 };
 
 // A parsed query, which is valid for the definition that it was parsed with.

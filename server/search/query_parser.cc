@@ -13,7 +13,7 @@
 namespace redraft::search {
 namespace {
 
-// An exact scan has no use for these attributes of vector clauses.
+// An exact scan has no use for these attributes of vector clauses, and a graph uses only two of them.
 constexpr auto kIgnoredVectorAttributes =
     std::to_array<std::string_view>({"EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SHARD_K_RATIO",
                                      "SEARCH_WINDOW_SIZE", "SEARCH_BUFFER_CAPACITY", "USE_SEARCH_HISTORY"});
@@ -485,9 +485,7 @@ class QueryParser {
     query_.nearest = {*count, *position, parse_query_vector(text_, field)};
     std::string distance_name = std::string("__").append(field.name).append("_score");
     const auto set = [&](std::string_view name, std::string_view value) {
-      if (!is_word(name, "AS") && !is_word(name, "yield_distance_as")) {
-        return !find_word(name, kIgnoredVectorAttributes).empty();
-      }
+      if (!is_word(name, "AS") && !is_word(name, "yield_distance_as")) return set_search_effort(field, name, value);
       distance_name = unescape_query_text(value);
       return true;
     };
@@ -499,6 +497,18 @@ class QueryParser {
     }
     if (accept_attributes()) parse_attributes(set);
     query_.distance_names.insert(query_.distance_names.begin(), checked_distance_name(std::move(distance_name)));
+  }
+
+  bool set_search_effort(const Field& field, std::string_view name, std::string_view value) {
+    if (definition_.has_graph(field) && is_word(name, "EF_RUNTIME")) {
+      query_.nearest->width = parse_count(value).value_or(0);
+      return parse_count(value).has_value();
+    }
+    if (definition_.has_graph(field) && is_word(name, "HYBRID_POLICY")) {
+      query_.nearest->policy = is_word(value, "BATCHES") ? Nearest::Policy::kGraph : Nearest::Policy::kScan;
+      return is_word(value, "BATCHES") || is_word(value, "ADHOC_BF");
+    }
+    return !find_word(name, kIgnoredVectorAttributes).empty();
   }
 
   // Makes room for the distance of KNN, which comes first.

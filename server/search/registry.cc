@@ -18,6 +18,10 @@ namespace {
 
 constexpr std::string_view kIndexRecord = "index:";
 constexpr std::string_view kAliasRecord = "alias:";
+// The first word of a stored definition, which no release parses. The second form marks an index that has graphs.
+constexpr std::string_view kCreateWord = "FT.CREATE";
+constexpr std::string_view kCreateWithGraphsWord = "FT.GRAPHS";
+static_assert(kCreateWord.size() == kCreateWithGraphsWord.size(), "the mark does not count toward any limit");
 
 // The records that a change writes. A record without a value is deleted.
 using RegistryEdits = std::vector<std::pair<std::string, std::optional<std::string>>>;
@@ -46,24 +50,31 @@ std::optional<std::vector<std::string_view>> stored_words(std::string_view store
   return words;
 }
 
-Result<RegistryEdits> plan_definition(const Result<Definition>& definition) {
+bool declares_hnsw(const Definition& definition) {
+  return std::ranges::any_of(definition.fields, [](const Field& field) { return field.vector.algorithm == "HNSW"; });
+}
+
+Result<RegistryEdits> plan_definition(const Result<Definition>& definition, Hnsw hnsw) {
   if (!definition) return definition.error();
+  std::vector<std::string> words = create_arguments(*definition);
+  if (hnsw == Hnsw::kGraph && declares_hnsw(*definition)) words[0] = kCreateWithGraphsWord;
   store::Encoder to;
-  for (const std::string& word : create_arguments(*definition)) to.bytes(word);
+  for (const std::string& word : words) to.bytes(word);
   return RegistryEdits{{index_record(definition->name), to.take()}};
 }
 
-Result<RegistryEdits> plan_create(const store::Store& store, Arguments command) {
+Result<RegistryEdits> plan_create(const store::Store& store, Arguments command, Hnsw hnsw) {
   if (resolve_index(store, command[1])) return registry_error("Index already exists");
-  return plan_definition(parse_create(command));
+  return plan_definition(parse_create(command), hnsw);
 }
 
-Result<RegistryEdits> plan_alter(const store::Store& store, Arguments command) {
+Result<RegistryEdits> plan_alter(const store::Store& store, Arguments command, Hnsw hnsw) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
   if (!name) return registry_error(kUnknownIndexError);
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition) return definition.error();
-  return plan_definition(apply_alter(*definition, command));
+  if (declares_hnsw(*definition) && !definition->has_graphs) hnsw = Hnsw::kExact;
+  return plan_definition(apply_alter(*definition, command), hnsw);
 }
 
 // redis-py up to 5.2 sends an empty word when it does not want the option.
@@ -112,12 +123,12 @@ Result<RegistryEdits> plan_option(std::string_view name, std::string_view text) 
   return RegistryEdits{{option_record(*option), std::to_string(*value)}};
 }
 
-Result<RegistryEdits> plan_unbounded(const store::Store& store, Arguments command) {
+Result<RegistryEdits> plan_unbounded(const store::Store& store, Arguments command, Hnsw hnsw) {
   const auto is = [command](std::string_view name, std::size_t words) {
     return command.size() >= words && is_registry_word(command[0], name);
   };
-  if (is("FT.CREATE", 2)) return plan_create(store, command);
-  if (is("FT.ALTER", 2)) return plan_alter(store, command);
+  if (is("FT.CREATE", 2)) return plan_create(store, command, hnsw);
+  if (is("FT.ALTER", 2)) return plan_alter(store, command, hnsw);
   if (is("FT.DROPINDEX", 2)) return plan_drop(store, command, "DD");
   if (is("FT.DROP", 2)) return plan_drop(store, command, "KEEPDOCS");
   if (is("FT.ALIASADD", 3)) return plan_alias(store, command, false);
@@ -127,8 +138,8 @@ Result<RegistryEdits> plan_unbounded(const store::Store& store, Arguments comman
   return registry_error("ERR The command does not change search indexes");
 }
 
-Result<RegistryEdits> plan_change(const store::Store& store, Arguments command) {
-  Result<RegistryEdits> edits = plan_unbounded(store, command);
+Result<RegistryEdits> plan_change(const store::Store& store, Arguments command, Hnsw hnsw) {
+  Result<RegistryEdits> edits = plan_unbounded(store, command, hnsw);
   if (!edits || !edits->front().second) return edits;
   // A change that writes a record writes only that one.
   const std::string& written = edits->front().first;
@@ -192,7 +203,16 @@ std::optional<std::string_view> stored_definition(const store::Store& store, std
 Result<Definition> decode_definition(std::string_view stored) {
   const std::optional<std::vector<std::string_view>> words = stored_words(stored);
   if (!words) return Error{ErrorCode::kCorrupt, "ERR The stored definition of the index is malformed"};
-  return parse_create(*words);
+  Result<Definition> definition = parse_create(*words);
+  if (definition) definition->has_graphs = words->front() == kCreateWithGraphsWord;
+  return definition;
+}
+
+std::string without_graph_mark(std::string_view stored) {
+  std::string bytes(stored);
+  if (!stored.empty() && stored.substr(1).starts_with(kCreateWithGraphsWord))
+    bytes.replace(1, kCreateWord.size(), kCreateWord);
+  return bytes;
 }
 
 Result<Definition> load_definition(const store::Store& store, std::string_view name) {
@@ -218,13 +238,13 @@ Status check_documents_known(const store::Store& store, Arguments command) {
 }
 
 Status check_change(const store::Store& store, Arguments command) {
-  const Result<RegistryEdits> edits = plan_change(store, command);
+  const Result<RegistryEdits> edits = plan_change(store, command, Hnsw::kExact);
   if (!edits) return edits.error();
   return Done{};
 }
 
-Status change_registry(store::Store& store, Arguments command) {
-  const Result<RegistryEdits> edits = plan_change(store, command);
+Status change_registry(store::Store& store, Arguments command, Hnsw hnsw) {
+  const Result<RegistryEdits> edits = plan_change(store, command, hnsw);
   if (!edits) return edits.error();
   for (const auto& [record, value] : *edits) store.set_search_record(record, value);
   return Done{};
@@ -248,7 +268,7 @@ void drop_indexes(store::Store& store) {
 std::vector<std::vector<std::string>> registry_commands(const store::Store& store) {
   std::vector<std::vector<std::string>> commands;
   for_each_index(store, [&](std::string_view, std::string_view stored) {
-    if (const auto words = stored_words(stored)) commands.emplace_back(words->begin(), words->end());
+    if (const auto words = stored_words(stored)) commands.emplace_back(words->begin(), words->end())[0] = kCreateWord;
   });
   store.for_each_search_record(kAliasRecord, [&](std::string_view record, std::string_view target) {
     commands.push_back({"FT.ALIASADD", std::string(record.substr(kAliasRecord.size())), std::string(target)});

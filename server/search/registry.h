@@ -29,11 +29,13 @@ inline constexpr std::string_view kUnknownIndexError = "Unknown index name";
 [[nodiscard]] std::optional<std::string> resolve_index(const store::Store& store, std::string_view name_or_alias);
 // Returns the names of all indexes, sorted.
 [[nodiscard]] std::vector<std::string> index_names(const store::Store& store);
-// Visits each index with its stored definition, which is equal on all nodes and shards, sorted by name.
+// Visits each index with its stored definition, which is equal on all nodes, sorted by name.
 void for_each_index(const store::Store& store,
                     const std::function<void(std::string_view name, std::string_view stored)>& visit);
 [[nodiscard]] std::optional<std::string_view> stored_definition(const store::Store& store, std::string_view name);
 [[nodiscard]] Result<Definition> decode_definition(std::string_view stored);
+// Shards that were at different feature levels when an index was created agree on this form of its definition.
+[[nodiscard]] std::string without_graph_mark(std::string_view stored);
 // Parses the stored definition of an index. Fails if there is none.
 [[nodiscard]] Result<Definition> load_definition(const store::Store& store, std::string_view name);
 
@@ -46,10 +48,14 @@ void for_each_index(const store::Store& store,
 // Refuses an FT.CREATE or FT.ALTER with an option that a cluster at this feature level does not have.
 [[nodiscard]] Status check_level(const store::Store& store, std::span<const std::string_view> command, unsigned level);
 
+// How an index that gets its first HNSW field answers KNN queries. Below feature level 4, every index is exact.
+enum class Hnsw : bool { kExact, kGraph };
+
 // `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
 // `check_change` returns what `change_registry` would. A failed change changes nothing. Neither deletes any key.
 [[nodiscard]] Status check_change(const store::Store& store, std::span<const std::string_view> command);
-[[nodiscard]] Status change_registry(store::Store& store, std::span<const std::string_view> command);
+[[nodiscard]] Status change_registry(store::Store& store, std::span<const std::string_view> command,
+                                     Hnsw hnsw = Hnsw::kGraph);
 // Drops all indexes and aliases, as FLUSHALL does.
 void drop_indexes(store::Store& store);
 

@@ -218,7 +218,7 @@ class IndexReader {
     while (from_.at_integer() || from_.peek() == Piece::kDouble) {
       from_.at_integer() ? tuning.push_back(from_.integer()) : static_cast<void>(from_.number());
     }
-    // The tuning changes no result of an exact scan, so it is kept only where its layout is known.
+    // The tuning is kept only where its layout is known. The defaults apply otherwise.
     const std::size_t first = version_ >= kVersionOfMultiVectors ? 2 : 1;
     const bool is_tuned = algorithm == kHnsw && version_ <= kVersionOfIndexAll && tuning.size() == first + 3;
     append_words(to, {"VECTOR", algorithm == kHnsw ? "HNSW" : "FLAT", is_tuned ? "12" : "6", "TYPE",

@@ -87,7 +87,8 @@ std::optional<std::vector<std::string>> create_without_skip(Context& context) {
 bool apply_index_change(Context& context, search::Arguments command) {
   Status status = search::check_level(context.store, command, context.level);
   if (status) status = check_search_database(context.db, *context.command);
-  if (status) status = search::change_registry(context.store, command);
+  const search::Hnsw hnsw = context.level >= kFourthLevel ? search::Hnsw::kGraph : search::Hnsw::kExact;
+  if (status) status = search::change_registry(context.store, command, hnsw);
   if (!status) {
     context.reply.error(status.error().message);
     return false;

@@ -2,6 +2,7 @@
 // (server/replica/clients/search/searches.h). These handlers serve transactions and scripts.
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,6 +64,9 @@ void ft_scan(Context& context) {
   const Result<search::Indexes::View> view = indexes.find(prepared->index);
   if (!view) return context.reply.error(view.error().message);
   search::Index& index = *view->index;
+  // The reply of a logged transaction is stored for retries, and can reach other nodes in a snapshot.
+  std::optional<search::ExactQueries> exact;
+  if (context.applying) exact.emplace(index);
   const std::unique_ptr<search::Scan> scan = prepared->request->begin_sole_scan();
   if (!run_search_phase(context, [&] { return scan->advance(index, context.store, kSearchStepsPerBreath); })) return;
   std::vector<std::string> results;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "raft/stored.h"
+#include "server/replica/disk/graph_files.h"
 #include "server/replica/disk/skipped_command_file.h"
 #include "server/replica/state/entry_payload.h"
 #include "snapshot/snapshot_directory.h"
@@ -105,11 +106,19 @@ BulkDone SnapshotFiles::execute(BulkRequest request) {
       status = dump_to_file(request, done);
       break;
     case BulkRequest::Kind::kKeepSkipped:
-      status = keep_skipped_command(files_, directory_.substr(0, directory_.rfind('/')),
-                                    {request.index, request.offset}, request.command);
+      status = keep_skipped_command(files_, data_directory(), {request.index, request.offset}, request.command);
       break;
     case BulkRequest::Kind::kIncoming:
       status = incoming_.execute(request.incoming);
+      break;
+    case BulkRequest::Kind::kReadGraph:
+      status = read_graph(request, done);
+      break;
+    case BulkRequest::Kind::kWriteGraph:
+      status = write_graph_file(files_, data_directory(), request.command, request.offset, request.bytes.view());
+      break;
+    case BulkRequest::Kind::kKeepGraphs:
+      status = keep_graph_files(files_, data_directory(), request.command);
       break;
   }
   if (!status) {
@@ -117,7 +126,8 @@ BulkDone SnapshotFiles::execute(BulkRequest request) {
     const bool writing = request.kind == BulkRequest::Kind::kChunk || request.kind == BulkRequest::Kind::kFinish;
     if (writing) writer_.reset();
     // The older of two snapshots is a reserve of another kind: the next attempt has its room.
-    if (done.error->code == ErrorCode::kNoSpace) drop_older_snapshot();
+    if (done.error->code == ErrorCode::kNoSpace && request.kind != BulkRequest::Kind::kWriteGraph)
+      drop_older_snapshot();
   }
   return done;
 }
@@ -208,6 +218,14 @@ Status SnapshotFiles::write_dump(const std::string& path, const BulkDone& piece)
   if (Status synced = dump_file_->sync_data(); !synced || !piece.last) return synced;
   if (Status named = files_.rename(path + ".tmp", path); !named) return named;
   return files_.sync_directory(path.substr(0, path.rfind('/')));
+}
+
+Status SnapshotFiles::read_graph(const BulkRequest& request, BulkDone& done) {
+  const Result<std::string> bytes =
+      read_graph_file(files_, data_directory(), request.command, request.offset, request.size);
+  if (!bytes) return bytes.error();
+  done.bytes = SharedBytes::copy_of(*bytes);
+  return Done{};
 }
 
 Status SnapshotFiles::receive(const BulkRequest& request, BulkDone& done) {

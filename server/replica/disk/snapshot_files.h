@@ -54,6 +54,9 @@ struct BulkRequest {
     kDumpFile,     // as an RDB file into the file `bytes`, which gets its name when it is whole and durable
     kKeepSkipped,  // write `command`, which was skipped at `index` and position `offset`, to its file
     kIncoming,     // for the client `node`: the step `incoming` of a restore
+    kReadGraph,    // `size` bytes from `offset` of the graph's cache file `command` (graph_files.h)
+    kWriteGraph,   // `bytes` at `offset` of a new cache file; the last piece has its name in `command`
+    kKeepGraphs,   // delete the cache files that `command` does not list
   };
   Kind kind;
   snapshot::Metadata metadata = {};
@@ -78,7 +81,7 @@ struct BulkDone {
   std::uint64_t offset = 0;
   std::size_t size = 0;  // kChunk: its bytes are no longer held
   snapshot::FileKey key = {};
-  SharedBytes bytes = {};                       // kRead, kDump
+  SharedBytes bytes = {};                       // kRead, kDump, kReadGraph
   bool last = false;                            // kDump, kDumpFile: no more follow
   std::uint64_t percent = 0;                    // kDump: the progress
   std::uint64_t received = 0;                   // kReceive
@@ -100,6 +103,8 @@ class SnapshotFiles {
   [[nodiscard]] Status load(BulkDone& done);
   [[nodiscard]] Status dump(const BulkRequest& request, BulkDone& done);
   [[nodiscard]] Status dump_to_file(const BulkRequest& request, BulkDone& done);
+  [[nodiscard]] Status read_graph(const BulkRequest& request, BulkDone& done);
+  [[nodiscard]] std::string data_directory() const { return directory_.substr(0, directory_.rfind('/')); }
   [[nodiscard]] Status write_dump(const std::string& path, const BulkDone& piece);
 
   FileSystem& files_;
@@ -111,7 +116,7 @@ class SnapshotFiles {
   std::map<std::uint64_t, std::unique_ptr<SnapshotDump>> dumps_;  // by client; 0: the file
   std::unique_ptr<File> dump_file_;
   std::uint64_t dump_size_ = 0;
-  IncomingDirectory incoming_{files_, directory_.substr(0, directory_.rfind('/'))};
+  IncomingDirectory incoming_{files_, data_directory()};
 };
 
 }  // namespace redraft::replica

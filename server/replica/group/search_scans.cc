@@ -29,6 +29,10 @@ void SearchScans::attach(store::Store& store) {
 // Entries that a node applies late may create indexes which the other nodes have long built.
 bool SearchScans::has_caught_up() const {
   if (settings_.values().read_mode != ReadMode::kStale) return group_.reads().passed() > *behind_since_round_;
+  return has_applied_its_log();
+}
+
+bool SearchScans::has_applied_its_log() const {
   const raft::Raft* const raft = group_.raft();
   return raft != nullptr && barriers_can_pass() &&
          group_.state().applied() >=
@@ -133,7 +137,7 @@ bool SearchScans::can_advance(const Job& job) const {
 }
 
 bool SearchScans::work_is_left() const {
-  return indexes_.work_is_left() ||
+  return indexes_.work_is_left() || graphs_.work_is_left() ||
          std::ranges::any_of(jobs_, [this](const auto& job) { return can_advance(job.second); });
 }
 
@@ -146,6 +150,7 @@ void SearchScans::turn() {
   memory_.measure();
   if (!indexes_.building()) group_.state().record().note_indexes_complete();
   track_lag();
+  graphs_.turn(has_applied_its_log());
   if (jobs_.empty()) return;
   check_memory();
   const Slice slice(host_);

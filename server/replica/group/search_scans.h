@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "server/commands/search/prepared_search.h"
+#include "server/replica/group/graph_builder.h"
 #include "server/replica/group/index_memory.h"
 #include "server/replica/group/index_scan.h"
 #include "server/replica/slice.h"
@@ -45,6 +46,7 @@ class SearchScans {
     indexes_.catch_up();
     memory_.measure();
   }
+  [[nodiscard]] GraphBuilder& graphs() { return graphs_; }
   // Rebuilds all indexes from the store, at the start and after a snapshot was installed.
   void attach(store::Store& store);
   // Returns true while the node builds indexes because of `attach`, or for entries that it applies late. The
@@ -95,6 +97,7 @@ class SearchScans {
   };
   using Jobs = std::map<Id, Job>;
 
+  [[nodiscard]] bool has_applied_its_log() const;
   [[nodiscard]] bool has_caught_up() const;
   void track_lag();
   [[nodiscard]] bool can_advance(const Job& job) const;
@@ -113,6 +116,7 @@ class SearchScans {
   const Time& now_;
   search::Indexes indexes_;
   IndexMemory memory_{host_, group_, indexes_, now_};
+  GraphBuilder graphs_{settings_, host_, group_, indexes_};
   // The newest ReadIndex round that had passed when the node fell behind, which it does at `attach` and when it has no
   // leader for long. It is reset once the node has caught up and built all indexes.
   std::optional<std::uint64_t> behind_since_round_;

@@ -504,6 +504,9 @@ void Snapshots::bulk_done(BulkDone done) {
     case BulkRequest::Kind::kDumpFile:
     case BulkRequest::Kind::kDumpNoMore:
     case BulkRequest::Kind::kIncoming:
+    case BulkRequest::Kind::kReadGraph:
+    case BulkRequest::Kind::kWriteGraph:
+    case BulkRequest::Kind::kKeepGraphs:
       return;
   }
 }

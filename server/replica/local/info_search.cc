@@ -14,6 +14,11 @@ void Info::search() {
   number("search_memory_available", view_.search.available_memory);
   number("search_cursors", view_.search.cursors);
   number("search_used_memory_cursors", view_.search.cursor_memory);
+  number("search_graph_vectors", view_.search.graph_vectors);
+  number("search_graph_backlog", view_.search.graph_backlog);
+  number("search_busy_graphs", view_.search.busy_graphs);
+  number("search_graph_insertions", view_.search.graph_insertions);
+  number("search_graph_searches", view_.search.graph_searches);
 }
 
 }  // namespace redraft::replica::local

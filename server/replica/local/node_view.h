@@ -77,6 +77,11 @@ struct SearchView {
   std::uint64_t suspended_indexes = 0;
   std::uint64_t abandoned_indexes = 0;
   std::uint64_t available_memory = 0;  // for indexes on this machine; 0 if it is not known
+  std::uint64_t graph_vectors = 0;
+  std::uint64_t graph_backlog = 0;
+  std::uint64_t busy_graphs = 0;
+  std::uint64_t graph_insertions = 0;
+  std::uint64_t graph_searches = 0;
 };
 
 // The comparison of all nodes' data.

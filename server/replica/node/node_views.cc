@@ -261,6 +261,12 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.search.abandoned_indexes = searches.indexes().abandoned_count();
   if (const std::uint64_t bytes = searches.indexes().memory_max(); bytes != UINT64_MAX)
     view.search.available_memory = bytes;
+  const GraphBuilder::Totals graphs = searches.scans().graphs().totals();
+  view.search.graph_vectors = graphs.vectors;
+  view.search.graph_backlog = graphs.backlog;
+  view.search.busy_graphs = graphs.busy;
+  view.search.graph_insertions = graphs.insertions;
+  view.search.graph_searches = graphs.searches;
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
                      view.search.cursor_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();

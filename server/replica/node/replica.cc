@@ -72,7 +72,11 @@ void Replica::disk_done(DiskDone done) {
   node_->disk_done(std::move(done));
 }
 void Replica::bulk_done(BulkDone done) {
-  if (done.kind == BulkRequest::Kind::kIncoming) return node_->bootstrap_commands().step_done(done);
+  using Kind = BulkRequest::Kind;
+  if (done.kind == Kind::kIncoming) return node_->bootstrap_commands().step_done(done);
+  if (done.kind == Kind::kReadGraph || done.kind == Kind::kWriteGraph || done.kind == Kind::kKeepGraphs) {
+    return node_->clients().searches().scans().graphs().bulk_done(std::move(done));
+  }
   node_->group().bulk_done(std::move(done));
 }
 void Replica::call_done(ServerCallDone done) {

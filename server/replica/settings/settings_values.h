@@ -99,6 +99,8 @@ struct Values {
   std::uint64_t audit_interval_s = 600;        // the pause between two consistency checks; 0: no checks
   std::uint64_t client_memory_max = 67108864;  // limits the total of unparsed input, open batch and uncommitted bytes
 
+  std::uint64_t search_graph_min_vectors = 4096;  // an HNSW field with fewer distinct vectors is scanned
+
   std::uint32_t min_replicas_to_write = 0;
   std::uint32_t min_replicas_max_lag_s = 10;
   [[nodiscard]] bool needs_replicas() const { return min_replicas_to_write != 0 && min_replicas_max_lag_s != 0; }

@@ -164,6 +164,25 @@ TEST_F(DerivedIndexes, ARegistryIsCopiedAsBytesOrAsCommands) {
   EXPECT_EQ(settled().index_id, index_id);
 }
 
+TEST_F(DerivedIndexes, OnlyHnswFieldsOfLevel4HaveGraphs) {
+  const std::string field = " VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2";
+  const std::vector<std::string> create = testing::words_of("FT.CREATE h SCHEMA v" + field);
+  store::Store old({.databases = 2, .hash_seed = 1});
+  ASSERT_TRUE(change_registry(old, std::vector<std::string_view>(create.begin(), create.end()), Hnsw::kExact).ok());
+  ASSERT_TRUE(change(store_, "FT.CREATE h SCHEMA v" + field).ok());
+  EXPECT_TRUE(stored_definition(old, "h")->starts_with("\11FT.CREATE"));
+  EXPECT_EQ(without_graph_mark(*stored_definition(store_, "h")), stored_definition(old, "h"));
+  EXPECT_EQ(registry_commands(store_)[0], registry_commands(old)[0]);
+
+  for (store::Store* each : {&old, &store_}) ASSERT_TRUE(change(*each, "FT.ALTER h SCHEMA ADD w" + field).ok());
+  ASSERT_TRUE(change(store_, "FT.ALTER i SCHEMA ADD v" + field).ok());
+  EXPECT_FALSE(load_definition(old, "h")->has_graphs);
+  EXPECT_TRUE(load_definition(store_, "h")->has_graphs);
+  EXPECT_NE(settled().index->graph(1), nullptr);
+  ASSERT_TRUE(replace_registry(old, encode_registry(store_)).ok());
+  EXPECT_TRUE(load_definition(old, "h")->has_graphs);
+}
+
 TEST_F(DerivedIndexes, OverlappingPrefixesIndexAKeyOnce) {
   add(0, "d:old");
   indexes_.catch_up();

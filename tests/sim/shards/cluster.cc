@@ -95,6 +95,7 @@ replica::Settings Shard::settings_of(std::uint64_t member) const {
     values.election_timeout_ms = kStubbornTimeout_ms;
     values.leader_priority = 1;
   }
+  values.search_graph_min_vectors = 2;
   values.feature_level_max = plan.feature_level_max;
   if (!plan.retries_writes) set("proxy-retry-writes", "no");
   if (plan.leases) values.read_mode = replica::ReadMode::kLease;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/little_endian.h"
 #include "server/search/registry.h"
 #include "server/store/store.h"
 
@@ -23,6 +24,13 @@ bool is_error_reply(const Answer& answer) {
 
 std::int64_t counter_in(const resp::Reply& reply) {
   return reply.type == resp::Reply::Type::kInteger ? reply.integer : std::stoll(reply.text);
+}
+
+std::string point_blob(std::size_t x, std::size_t y) {
+  std::string blob;
+  append_little(blob, static_cast<float>(x));
+  append_little(blob, static_cast<float>(y));
+  return blob;
 }
 
 std::string bounds_text(std::int64_t value, std::int64_t low, std::int64_t high) {
@@ -60,6 +68,7 @@ void SearchLoad::write_documents() {
     const std::string& key = document.key;
     static_cast<void>(
         load_.insist(key, {uses_json_ ? Command{"JSON.SET", key, "$", R"({"n":0})"} : Command{"HSET", key, "n", "0"}}));
+    static_cast<void>(load_.insist(key, {move_vector(document)}));
   }
   const Answer created = ask(create_command(indexes_[0]));
   patient_client_.hang_up();  // a power failure would leave the connection open
@@ -104,6 +113,13 @@ Node& SearchLoad::any_node() {
 
 // ---- Writes
 
+Command SearchLoad::move_vector(const Document& document) {
+  const std::size_t x = 100 * static_cast<std::size_t>(&document - documents_.data()) + random_.below(10);
+  const std::size_t y = random_.below(3);
+  if (!uses_json_) return {"HSET", document.key, "v", point_blob(x, y)};
+  return {"JSON.SET", document.key, "$.v", "[" + std::to_string(x) + "," + std::to_string(y) + "]"};
+}
+
 // A transaction over two shards can be acknowledged while one of its documents is still locked and unchanged.
 void SearchLoad::increment(ClusterClient& client) {
   std::vector<Document*> changed(random_.between(1, 2));
@@ -113,6 +129,7 @@ void SearchLoad::increment(ClusterClient& client) {
     ++document->sent;
     pipeline.push_back({uses_json_ ? "JSON.NUMINCRBY" : "HINCRBY", document->key, "n", "1"});
   }
+  pipeline.push_back(move_vector(*changed[0]));
   pipeline.push_back({"EXEC"});
   client.send(changed[0]->key, std::move(pipeline), [this, &client, changed](const std::vector<Answer>& answers) {
     const Answer& answer = answers.back();
@@ -120,7 +137,7 @@ void SearchLoad::increment(ClusterClient& client) {
       Document& document = *changed[i];
       if (answer.fate == Fate::kRefused) --document.sent;
       if (answer.fate != Fate::kDone) continue;
-      if (answer.reply.elements.size() != changed.size() ||
+      if (answer.reply.elements.size() != changed.size() + 1 ||
           answer.reply.elements[i].type == resp::Reply::Type::kError) {
         return cluster_.fail("an increment of " + document.key + " has failed: " + answer.reply.text);
       }
@@ -131,9 +148,11 @@ void SearchLoad::increment(ClusterClient& client) {
 }
 
 Command SearchLoad::create_command(const Index& index) const {
-  return {"FT.CREATE", index.name, "ON",     uses_json_ ? "JSON" : "HASH", "PREFIX",
-          "1",         "doc:",     "SCHEMA", uses_json_ ? "$.n" : "n",     "AS",
-          "n",         "NUMERIC"};
+  Command command{"FT.CREATE", index.name, "ON", uses_json_ ? "JSON" : "HASH", "PREFIX", "1", "doc:", "SCHEMA"};
+  command.insert(command.end(), {uses_json_ ? "$.n" : "n", "AS", "n", "NUMERIC", uses_json_ ? "$.v" : "v", "AS", "v"});
+  command.insert(command.end(),
+                 {"VECTOR", "HNSW", "8", "TYPE", "FLOAT32", "DIM", "2", "DISTANCE_METRIC", "L2", "M", "2"});
+  return command;
 }
 
 // A command whose outcome is unknown may still run later, so its index is never changed again.
@@ -159,6 +178,7 @@ void SearchLoad::change_index(ClusterClient& client) {
 // ---- Searches
 
 SearchLoad::Search SearchLoad::begin_search(const Index& index) {
+  if (random_.chance(1, 3)) return {&index, index, documents_, 0, false, random_.between(1, kDocuments - 2)};
   const bool aggregates = random_.chance(1, 4);
   const bool finds_all = aggregates || random_.chance(1, 2);
   const std::int64_t minimum = finds_all ? 0 : documents_[random_.below(documents_.size())].seen;
@@ -166,6 +186,13 @@ SearchLoad::Search SearchLoad::begin_search(const Index& index) {
 }
 
 Command SearchLoad::command_of(const Search& search) {
+  if (search.center) {
+    // With a beam that is wider than the graph, the result is exact.
+    Command command{"FT.SEARCH", search.index->name, "*=>[KNN 3 @v $q EF_RUNTIME 100 HYBRID_POLICY BATCHES]"};
+    command.insert(command.end(),
+                   {"PARAMS", "2", "q", point_blob(100 * *search.center, 0), "RETURN", "1", "n", "DIALECT", "2"});
+    return command;
+  }
   const std::string query = "@n:[" + std::to_string(search.minimum) + " +inf]";
   if (!search.aggregates) return {"FT.SEARCH", search.index->name, query, "RETURN", "1", "n", "LIMIT", "0", "100"};
   return {
@@ -211,6 +238,10 @@ Verdict SearchLoad::check_rows(const Search& search, const resp::Reply& reply) {
   for (std::size_t i = 0; i < documents_.size(); ++i) {
     Document& document = documents_[i];
     const auto row = found.extract(document.key);
+    if (search.center && (i + 1 < *search.center || i > *search.center + 1)) {
+      if (row.empty()) continue;
+      return "finds the distant " + document.key;
+    }
     if (row.empty() && search.before[i].seen >= search.minimum) return "misses " + document.key;
     if (row.empty()) continue;
     const std::int64_t low = std::max(search.before[i].seen, search.minimum);

@@ -12,6 +12,7 @@ namespace redraft::sim::shards {
 
 // Clients that change documents, search them at any node, and create and drop indexes. Each document holds a counter
 // that only grows, so the replies that came before a search and the writes that were sent during it bound its result.
+// Each document also has a vector, which changes often but stays near a point that depends on the document's number.
 class SearchLoad {
  public:
   SearchLoad(Cluster& cluster, Load& load);
@@ -44,6 +45,7 @@ class SearchLoad {
     std::vector<Document> before;
     std::int64_t minimum = 0;
     bool aggregates = false;
+    std::optional<std::size_t> center = {};  // a KNN query for this document and the two next to it
   };
   using Step = void (SearchLoad::*)(ClusterClient&);
 
@@ -52,6 +54,7 @@ class SearchLoad {
   [[nodiscard]] std::vector<Shard*> members() const;
   [[nodiscard]] Node& any_node();
 
+  [[nodiscard]] Command move_vector(const Document& document);
   void increment(ClusterClient& client);
   [[nodiscard]] Command create_command(const Index& index) const;
   void change_index(ClusterClient& client);

@@ -24,7 +24,7 @@ std::string scan_status(ScanResponse::Kind kind) {
 
 std::uint64_t definition_digest(const store::Store& store, std::string_view name) {
   const std::optional<std::string_view> stored = search::stored_definition(store, name);
-  return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(*stored) : 0;
+  return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(search::without_graph_mark(*stored)) : 0;
 }
 
 RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans) : calls_(calls), local_(scans) {
