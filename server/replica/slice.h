@@ -11,12 +11,13 @@ namespace redraft::replica {
 // had its share.
 class Slice {
  public:
-  explicit Slice(const Host& host) : host_(host), end_us_(host.monotonic_us() + kLength_us) {}
+  static constexpr std::uint64_t kLength_us = 2000;
+
+  explicit Slice(const Host& host, std::uint64_t length_us = kLength_us)
+      : host_(host), end_us_(host.monotonic_us() + length_us) {}
   [[nodiscard]] bool over() const { return host_.monotonic_us() >= end_us_; }
 
  private:
-  static constexpr std::uint64_t kLength_us = 2000;
-
   const Host& host_;
   std::uint64_t end_us_;
 };

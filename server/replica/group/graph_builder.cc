@@ -84,7 +84,7 @@ void GraphBuilder::turn(bool is_current) {
     submit(std::move(keep));
   }
   // Searches wait for the indexes, so those come first.
-  if (fields_.empty() || indexes_.building() || yields_to_clients()) return;
+  if (fields_.empty() || indexes_.work_is_left() || yields_to_clients()) return;
   const std::uint64_t end_us = host_.monotonic_us() + kGraphSlice_us;
   for (std::size_t idle = 0, pieces = 0; idle < std::min(fields_.size(), kGraphChecksPerTurn);) {
     if (!work_on(next_field_++ % fields_.size(), is_current)) {

@@ -37,6 +37,7 @@ class GraphBuilder {
   // May be called in the middle of a command.
   void bulk_done(BulkDone done) { reply_ = std::move(done); }
   [[nodiscard]] Totals totals();
+  [[nodiscard]] bool has_graphs() const { return !fields_.empty(); }
 
  private:
   struct Field {

@@ -10,10 +10,11 @@
 namespace redraft::replica {
 namespace {
 
-// The clock is read after this many steps, about 0.2 ms. The number of such slices in an event loop iteration is
+// The clock is read after this many steps, about 0.1 ms. The number of such slices in an event loop iteration is
 // limited too, because the simulator's clock does not advance within one.
-constexpr std::size_t kSearchSliceSteps = 4000;
-constexpr std::size_t kSearchSlicesPerTurn = 32;
+constexpr std::size_t kSearchSliceSteps = 2000;
+constexpr std::size_t kSearchSlicesPerTurn = 64;
+constexpr std::uint64_t kSearchTurnMin_us = 150;
 // A node that has had no leader for this long may be cut off from a cluster that continues without it.
 constexpr std::uint64_t kLeaderlessUntilBehind_us = 5'000'000;
 // A follower indexes at once for this long after a search, because the next search would have to wait.
@@ -80,7 +81,7 @@ SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& sear
   at->second.read = read;
   at->second.request = search.request;
   at->second.scan.emplace(group_, indexes_, now_, search, true);
-  if (!first_slices_) first_slices_.emplace(host_);
+  if (!first_slices_) first_slices_.emplace(host_, kSearchTurnMin_us);
   if (!first_slices_->over()) advance(at);
   return id;
 }
@@ -144,16 +145,20 @@ bool SearchScans::work_is_left() const {
 void SearchScans::turn() {
   first_slices_.reset();
   if (!jobs_.empty()) end_laziness();
-  indexes_.set_lazy(!group_.raft_leads() && now_.monotonic_us >= eager_until_us_, now_.monotonic_us);
+  const bool is_lazy = !group_.raft_leads() && now_.monotonic_us >= eager_until_us_ && !graphs_.has_graphs();
+  indexes_.set_lazy(is_lazy, now_.monotonic_us);
   indexes_.catch_up();
   if (indexes_.work_is_left()) build();
   memory_.measure();
   if (!indexes_.building()) group_.state().record().note_indexes_complete();
   track_lag();
   graphs_.turn(has_applied_its_log());
+  const std::optional<std::uint64_t> interrupted_us = std::exchange(interrupted_us_, std::nullopt);
   if (jobs_.empty()) return;
   check_memory();
-  const Slice slice(host_);
+  // Searches get as much time as all other work took. Single commands then wait little, and searches do not starve.
+  const std::uint64_t others_us = interrupted_us ? host_.monotonic_us() - *interrupted_us : 0;
+  const Slice slice(host_, std::clamp(others_us, kSearchTurnMin_us, Slice::kLength_us));
   for (std::size_t slices = 0, passed_over = 0; passed_over < jobs_.size() && slices < kSearchSlicesPerTurn;) {
     auto at = jobs_.upper_bound(last_advanced_);
     if (at == jobs_.end()) at = jobs_.begin();
@@ -161,7 +166,10 @@ void SearchScans::turn() {
     ++passed_over;
     if (!can_advance(at->second)) continue;
     advance(at);
-    if (slice.over()) return;
+    if (slice.over()) {
+      if (work_is_left()) interrupted_us_ = host_.monotonic_us();
+      return;
+    }
     ++slices;
     passed_over = 0;
   }

@@ -128,6 +128,7 @@ class SearchScans {
   Id last_advanced_ = 0;  // the jobs take turns
   std::size_t admitted_ = 0;
   const Job* only_long_job_ = nullptr;  // set while the merges exceed kMergeBytesMax
+  std::optional<std::uint64_t> interrupted_us_;  // when the previous turn ran out of time
   std::optional<Slice> first_slices_;   // the time for the searches that begin in this event loop iteration
 };
 
