@@ -92,6 +92,7 @@ class Matcher::State {
       next_later_ = 0;
     }
     while (steps_ > 0 && !evaluator_->is_exhausted()) {
+      if (sink_->is_full()) return true;
       if (next_candidate_ < candidates_.size()) {
         test_candidate(candidates_[next_candidate_++]);
         charge_steps(steps_, next_candidate_ % 4 == 0 ? 1 : 0);
@@ -118,7 +119,7 @@ class Matcher::State {
   bool test_later_documents(std::uint64_t new_ids) {
     for (std::uint64_t tested = 0; !evaluator_->is_exhausted(); ++tested) {
       const Document* document = index_->documents().first_from(next_later_);
-      if (document == nullptr) return true;
+      if (document == nullptr || sink_->is_full()) return true;
       if (steps_ == 0 && tested > new_ids) break;
       next_later_ = document->id + 1;
       test(*document, false);

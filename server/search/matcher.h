@@ -34,6 +34,8 @@ class HitSink {
   [[nodiscard]] virtual bool counts_only(double /*score_max*/) { return false; }
   // Withdraws a hit, because its key has changed or expired, or is no longer among the k nearest.
   virtual void remove(DocumentId id) = 0;
+  // Returns true while the sink needs no more hits. The matcher is then done, although it has not tested all documents.
+  [[nodiscard]] virtual bool is_full() const { return false; }
 };
 
 // Finds the documents that match a query, in slices between which keys may change.
