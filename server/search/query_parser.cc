@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <numeric>
 #include <utility>
 
@@ -31,7 +32,8 @@ class QueryParser {
       const std::string& name = definition_.fields[i].name;
       if (!options_.text_fields || std::ranges::count(*options_.text_fields, name) > 0) searched.push_back(i);
     }
-    const Scope everywhere = make_scope(std::move(searched), 0, false);
+    const Scope everywhere = make_scope(std::move(searched), 0, nullptr);
+    searched_ = everywhere.text_fields;
     std::vector<Clause> required;
     text_.start(text);
     required.push_back(parse_expression(everywhere).value_or(Clause()));
@@ -68,16 +70,19 @@ class QueryParser {
     bool is_named = false;
   };
 
-  [[nodiscard]] Scope make_scope(std::vector<std::size_t> fields, std::size_t offset, bool is_named) const {
+  // Words can match only the fields that are also `within`, which is null for the whole query.
+  [[nodiscard]] Scope make_scope(std::vector<std::size_t> fields, std::size_t offset,
+                                 const std::vector<std::size_t>* within) const {
     auto text_fields = std::make_shared<std::vector<std::size_t>>();
     auto stem_fields = std::make_shared<std::vector<std::size_t>>();
     for (const std::size_t i : fields) {
       const Field& field = definition_.fields[i];
       if (field.kind != FieldKind::kText || field.no_index) continue;
+      if (within != nullptr && !std::ranges::binary_search(*within, i)) continue;
       text_fields->push_back(i);
-      if (!field.no_stem || !is_named) stem_fields->push_back(i);
+      if (!field.no_stem || within == nullptr) stem_fields->push_back(i);
     }
-    return {std::move(fields), std::move(text_fields), std::move(stem_fields), offset, is_named};
+    return {std::move(fields), std::move(text_fields), std::move(stem_fields), offset, within != nullptr};
   }
 
   [[nodiscard]] bool is_legacy() const { return options_.dialect == 1; }
@@ -90,25 +95,6 @@ class QueryParser {
   void count_clauses(std::size_t count) {
     clauses_ += count;
     if (clauses_ > kQueryClausesMax) text_.fail(over_limit("the query", kQueryClausesMax, "clauses"));
-  }
-
-  // Skips white space and the punctuation that has no meaning here. Returns true if an operand follows.
-  bool find_operand() {
-    while (!text_.at_end()) {
-      const char c = text_.peek();
-      if (text_.rest().starts_with("=>") || c == ')' || c == '|') return false;
-      if (text_.at_word() || text_.at_parameter()) return true;
-      if (std::string_view("@(\"*%~{}[]:;").find(c) != std::string_view::npos) return true;
-      // A hyphen inside a word and the sign of a number separate words, as they do in documents.
-      const bool before_digit = text_.peek(1) >= '0' && text_.peek(1) <= '9';
-      if (c == '-' && !before_digit && !(text_.follows_word() && text_.at_word(1))) return true;
-      if (c == '\'' && !is_legacy() && !text_.follows_word() && text_.rest().find('\'', 1) != std::string_view::npos) {
-        return true;
-      }
-      text_.take(1);
-      while ((static_cast<std::uint8_t>(text_.peek()) & 0xc0) == 0x80) text_.take(1);
-    }
-    return false;
   }
 
   static void collect(std::vector<Clause>& clauses, Parsed clause) {
@@ -135,36 +121,69 @@ class QueryParser {
 
   // In dialect 1, `|` binds more tightly than the space between two operands. In later dialects it binds less tightly.
   Parsed parse_expression(const Scope& scope) {
-    if (!find_operand()) return std::nullopt;
-    if (is_legacy()) return parse_sequence(scope);
+    if (!text_.find_operand()) return std::nullopt;
+    return is_legacy() ? parse_sequence(scope) : parse_union(scope);
+  }
+
+  // As in Redis, a field ends a run of three or more alternatives that name no field: `a|b|c @f:{x}` needs the tag in
+  // any case, whereas `a|b @f:{x}` needs it only with `b`. The second alternative never begins a run.
+  Parsed parse_union(const Scope& scope) {
     std::vector<Clause> alternatives;
+    std::vector<Clause> run;
+    std::size_t before_run = 0;  // both counts include the alternatives that have only stop words
+    std::size_t in_run = 0;
     do {
-      if (!find_operand()) text_.fail_syntax();
-      collect(alternatives, parse_sequence(scope));
+      if (!text_.find_operand()) text_.fail_syntax();
+      const std::size_t fields_before = fields_named_;
+      collect(run, parse_sequence(scope, ++in_run > 2));
+      if (text_.find_operand()) {
+        std::vector<Clause> operands;
+        collect(operands, combine(Clause::Kind::kOr, std::exchange(run, {})));
+        collect(operands, parse_sequence(scope));
+        collect(run, intersect(std::move(operands)));
+        in_run = 1;
+      }
+      if (fields_named_ == fields_before && before_run != 1) continue;
+      std::ranges::move(std::exchange(run, {}), std::back_inserter(alternatives));
+      before_run += std::exchange(in_run, 0);
     } while (text_.accept("|"));
+    std::ranges::move(run, std::back_inserter(alternatives));
     return combine(Clause::Kind::kOr, std::move(alternatives));
   }
 
-  Parsed parse_sequence(const Scope& scope) {
+  // Requires an operand. With `ends_at_field`, it stops before any later operand that begins with a field.
+  Parsed parse_sequence(const Scope& scope, bool ends_at_field = false) {
     std::vector<Clause> operands;
-    while (find_operand()) collect(operands, is_legacy() ? parse_legacy_union(scope, false) : parse_operand(scope));
+    do {
+      collect(operands, parse_item(scope));
+    } while (text_.find_operand() && !(ends_at_field && (text_.peek() == '@' || text_.at_missing())));
     return intersect(std::move(operands));
   }
 
-  Parsed parse_legacy_union(const Scope& scope, bool only_words) {
+  // Parses one item of a sequence, which in dialect 1 can be a union.
+  Parsed parse_item(const Scope& scope) {
+    if (!is_legacy()) return parse_operand(scope);
     std::vector<Clause> alternatives;
     collect(alternatives, parse_operand(scope));
-    while (!find_operand() && text_.peek() == '|') {
-      if (only_words && !text_.at_word(text_.after_spaces(1))) break;
+    while (!text_.find_operand() && text_.peek() == '|') {
       text_.take(1);
       collect(alternatives, parse_operand(scope));
     }
     return combine(Clause::Kind::kOr, std::move(alternatives));
   }
 
+  // Parses all items to which a `-`, a `~` or the `:` after a text field applies.
+  Parsed parse_after(char prefix, const Scope& scope) {
+    std::vector<Clause> items;
+    do {
+      collect(items, parse_item(scope));
+    } while (text_.find_operand() && text_.reaches_next_item(prefix));
+    return intersect(std::move(items));
+  }
+
   // Every recursion of the parser passes through this function.
   Parsed parse_operand(const Scope& scope) {
-    if (!find_operand()) text_.fail_syntax();
+    if (!text_.find_operand()) text_.fail_syntax();
     if (depth_ == kQueryDepthMax) text_.fail(over_limit("the query", kQueryDepthMax, "levels of nesting"));
     count_clauses(1);
     if (text_.error()) return std::nullopt;
@@ -184,7 +203,7 @@ class QueryParser {
     const char c = text_.peek();
     if (c == '-' || c == '~') {
       text_.take(1);
-      Parsed operand = parse_operand(scope);
+      Parsed operand = parse_after(c, scope);
       if (!operand) return std::nullopt;
       Clause clause(c == '-' ? Clause::Kind::kNot : Clause::Kind::kOptional);
       clause.children.push_back(*std::move(operand));
@@ -195,42 +214,52 @@ class QueryParser {
       text_.expect(")");
       return clause;
     }
-    if (c == '@') return parse_field_clause();
+    if (c == '@') return parse_field_clause(scope);
     if (c == '{' && scope.is_named) return parse_braces(scope);
     if (c == '[' && scope.is_named) return parse_brackets(scope);
-    if (c == '*' && !text_.at_word(1) && text_.peek(1) != '$') {
+    if (c == '*' && !text_.at_suffix()) {
       text_.take(1);
       return Clause(Clause::Kind::kAll);
     }
-    if (at_missing()) return parse_missing();
+    if (text_.at_missing()) return parse_missing();
     if (scope.is_named && std::ranges::any_of(scope.fields, [&](std::size_t i) {
           return definition_.fields[i].kind != FieldKind::kText;
         })) {
       reject_field("Expected a TEXT field", scope.offset);
     }
-    if (c == '"' || c == '\'') return parse_phrase(scope);
+    const bool is_quoted_prefix = !is_legacy() && text_.quoted_size() > 0 && text_.peek(text_.quoted_size()) == '*';
+    if ((c == '"' || c == '\'') && !is_quoted_prefix) return parse_phrase(scope);
     if (c == '%') return parse_fuzzy(scope);
     if (!is_legacy()) return parse_word(scope);
-    // In dialect 1 a run of words is one operand, so a `-` or a field name applies to all of them.
+    // In dialect 1 a run of plain words is one operand, so a field name or a `|` applies to all of them. A stop word or
+    // a pattern ends the run, and a number can be only its first or second word.
+    const bool begins_run = at_plain_word();
     std::vector<Clause> words;
     collect(words, parse_word(scope));
-    while (find_operand() && text_.at_word() && !at_missing()) {
+    while (begins_run && text_.find_operand() && at_plain_word() && (words.size() == 1 || !text_.at_number())) {
       count_clauses(1);
       collect(words, parse_word(scope));
     }
     return intersect(std::move(words));
   }
 
+  bool at_plain_word() {
+    const std::string_view word = text_.peek_word();
+    return !word.empty() && text_.peek(word.size()) != '*' && !text_.at_missing() && !is_stop_word(fold_case(word));
+  }
+
   // ---- Fields
 
-  // In dialect 1, a clause for an unknown field or a field of another kind matches nothing.
+  // In dialect 1, a clause for a field of another kind matches nothing, and so do words in an unknown field. Tags and
+  // ranges of an unknown field are left out of the query.
   void reject_field(std::string_view problem, std::size_t offset) {
     if (!is_legacy()) text_.fail_at(problem, offset);
   }
 
-  Parsed parse_field_clause() {
+  Parsed parse_field_clause(const Scope& outer) {
     const std::size_t offset = text_.offset();
     text_.take(1);
+    ++fields_named_;
     std::vector<std::size_t> fields;
     do {
       text_.accept("@");
@@ -240,11 +269,13 @@ class QueryParser {
       count_clauses(text_.peek() == '|' ? 1 : 0);
     } while (text_.peek() == '|' && text_.accept("|"));
     std::ranges::sort(fields);
-    const Scope scope = make_scope(std::move(fields), offset, true);
+    const Scope scope = make_scope(std::move(fields), offset, (is_legacy() ? outer.text_fields : searched_).get());
     if (text_.accept(":")) {
       charge_steps(clauses_, 1);  // the field name and its operand count as one clause
-      const bool is_text = !scope.text_fields->empty();
-      return is_legacy() && is_text ? parse_legacy_union(scope, true) : parse_operand(scope);
+      text_.skip_spaces();
+      if (text_.peek() != '{' && text_.peek() != '[') return parse_after(':', scope);
+      Parsed clause = parse_operand(scope);
+      return scope.fields.empty() ? std::nullopt : std::move(clause);
     }
     if (std::string_view("=!<>").find(text_.peek()) == std::string_view::npos) text_.fail_syntax();
     const std::optional<std::size_t> field = only_field(scope, FieldKind::kNumeric);
@@ -289,10 +320,9 @@ class QueryParser {
     return {};
   }
 
-  [[nodiscard]] bool at_missing() const { return is_word(text_.rest().substr(0, 10), "ismissing("); }
-
   Clause parse_missing() {
     text_.take(10);
+    ++fields_named_;
     const std::optional<std::size_t> field = take_known_field();
     text_.expect(")");
     if (field && !definition_.fields[*field].index_missing) {
@@ -336,7 +366,8 @@ class QueryParser {
   }
 
   std::string take_folded_word() {
-    if (text_.at_parameter()) return fold_case(text_.take_parameter());
+    if (text_.at_parameter()) return fold_case(unescape_literal(text_.take_parameter()));
+    if (!is_legacy() && text_.quoted_size() > 0) return fold_case(unescape_literal(text_.take_quoted()));
     std::string scratch;
     store::Steps steps(nullptr);
     std::string word(Tokenizer(text_.take_word(), scratch, steps).next());
@@ -345,7 +376,7 @@ class QueryParser {
   }
 
   Parsed parse_word(const Scope& scope) {
-    if (text_.rest().starts_with("w'")) return text_clause(scope, parse_wildcard(text_, true));
+    if (text_.at_wildcard()) return text_clause(scope, parse_wildcard(text_, true));
     const bool any_before = text_.accept("*");
     std::string word = take_folded_word();
     const bool any_after = text_.peek() == '*' && text_.accept("*");
@@ -521,11 +552,13 @@ class QueryParser {
   const QueryOptions& options_;
   QueryText text_;
   Query query_;
+  std::shared_ptr<const std::vector<std::size_t>> searched_;  // the text fields that INFIELDS allows
   std::optional<StopWords> stop_words_;
   std::optional<Stemmer> stemmer_;
   std::size_t depth_ = 0;
   std::size_t clauses_ = 0;
   std::size_t words_ = 0;
+  std::size_t fields_named_ = 0;
   std::size_t tags_left_ = kQueryValuesMax;
 };
 

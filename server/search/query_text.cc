@@ -1,6 +1,7 @@
 #include "server/search/query_text.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include "resp/number.h"
 #include "server/search/syntax.h"
@@ -11,6 +12,20 @@ namespace {
 
 // Each use of a parameter counts, because each makes a copy.
 constexpr std::size_t kParameterBytesMax = 4 * kQueryBytesMax;
+
+std::string without_escapes(std::string_view text, bool also_before_non_ascii) {
+  std::string plain;
+  plain.reserve(text.size());
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '\\' && i + 1 < text.size()) {
+      const char next = ascii_lower(text[i + 1]);
+      const bool is_ascii = static_cast<unsigned char>(next) < 0x80;
+      if (is_ascii ? (next < 'a' || next > 'z') && (next < '0' || next > '9') : also_before_non_ascii) ++i;
+    }
+    plain.push_back(text[i]);
+  }
+  return plain;
+}
 
 }  // namespace
 
@@ -37,6 +52,63 @@ bool QueryText::at_parameter() const {
   if (peek() != '$' || !at_word(1)) return false;
   const std::string_view after = text_.substr(at_ + 1, 1024);
   return options_.dialect > 1 || options_.parameters.contains(after.substr(0, word_size(after)));
+}
+
+std::size_t QueryText::quoted_size(std::size_t ahead, std::size_t size_max) const {
+  const char quote = peek(ahead);
+  if (quote != '"' && quote != '\'') return 0;
+  const std::string_view text = text_.substr(at_ + ahead, size_max);
+  std::size_t end = 1;
+  while (end < text.size() && text[end] != quote) end += text[end] == '\\' ? 2u : 1u;
+  return end < text.size() ? end + 1 : 0;
+}
+
+bool QueryText::at_wildcard() const {
+  return peek() == 'w' && (peek(1) == '\'' || (peek(1) == '"' && options_.dialect > 1));
+}
+
+bool QueryText::find_operand() {
+  while (!at_end()) {
+    const char c = peek();
+    if (rest().starts_with("=>") || c == ')' || c == '|') return false;
+    if (at_word() || at_parameter()) return true;
+    if (std::string_view("@(\"*%~{}[]:;").find(c) != std::string_view::npos) return true;
+    // A hyphen inside a word and the sign of a number separate words, as they do in documents.
+    const bool before_digit = peek(1) >= '0' && peek(1) <= '9';
+    if (c == '-' && !before_digit && !(follows_word() && at_word(1))) return true;
+    if (c == '\'' && options_.dialect > 1 && !follows_word() && rest().find('\'', 1) != std::string_view::npos) {
+      return true;
+    }
+    take(1);
+    while ((static_cast<std::uint8_t>(peek()) & 0xc0) == 0x80) take(1);
+  }
+  return false;
+}
+
+bool QueryText::reaches_next_item(char prefix) const {
+  const char next = peek();
+  if (options_.dialect == 1) return prefix != ':' && next != '~' && (prefix == '~' || (next != '-' && next != '"'));
+  if (next == '*') return at_suffix();
+  if (next == '%' || next == '$' || at_wildcard() || at_number()) return true;
+  const std::size_t size = std::max(quoted_size(0, Pattern::kBytesMax), peek_word().size());
+  return size > 0 && peek(size) == '*';
+}
+
+bool QueryText::at_suffix() const {
+  return at_word(1) || peek(1) == '$' || (options_.dialect > 1 && quoted_size(1, Pattern::kBytesMax) > 0);
+}
+
+std::string_view QueryText::peek_word() const {
+  return rest().substr(0, word_size(rest().substr(0, Pattern::kBytesMax)));
+}
+
+bool QueryText::at_number() const {
+  const std::string_view word = peek_word();
+  return !word.empty() && word.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+bool QueryText::at_missing() const {
+  return is_word(rest().substr(0, 10), "ismissing(");
 }
 
 std::string_view QueryText::take(std::size_t size) {
@@ -139,16 +211,11 @@ void QueryText::fail_at(std::string_view problem, std::size_t offset) {
 }
 
 std::string unescape_query_text(std::string_view text) {
-  std::string plain;
-  plain.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\' && i + 1 < text.size()) {
-      const char next = ascii_lower(text[i + 1]);
-      if ((next < 'a' || next > 'z') && (next < '0' || next > '9')) ++i;
-    }
-    plain.push_back(text[i]);
-  }
-  return plain;
+  return without_escapes(text, true);
+}
+
+std::string unescape_literal(std::string_view text) {
+  return without_escapes(text, false);
 }
 
 }  // namespace redraft::search

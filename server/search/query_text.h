@@ -30,9 +30,26 @@ class QueryText {
   [[nodiscard]] bool follows_word() const { return at_ > 0 && at_ == word_end_; }
   // Returns true at a `$` that begins a parameter. In dialect 1, an unknown name is ordinary text.
   [[nodiscard]] bool at_parameter() const;
+  // Returns the size of the quoted text that begins `ahead` of the position, with both quotes, or 0 if there is none
+  // within `size_max` bytes.
+  [[nodiscard]] std::size_t quoted_size(std::size_t ahead = 0, std::size_t size_max = kQueryBytesMax) const;
+  // Returns true at `w'`, and after dialect 1 also at `w"`.
+  [[nodiscard]] bool at_wildcard() const;
+  // Requires a `*` at the position, and returns true if it begins a pattern.
+  [[nodiscard]] bool at_suffix() const;
+  [[nodiscard]] bool at_number() const;
+  [[nodiscard]] bool at_missing() const;
+  // Each level of nesting may look at the same word, so this function returns only the start of a very long one.
+  [[nodiscard]] std::string_view peek_word() const;
+  // Returns true if an earlier `-`, `~` or `:` also applies to the operand at the position. These are the precedences
+  // of Redis. In dialect 1, `-` and `~` reach over most of a sequence. In later dialects, all three prefixes reach over
+  // the numbers, parameters and patterns that directly follow their operand.
+  [[nodiscard]] bool reaches_next_item(char prefix) const;
 
   std::string_view take(std::size_t size);
   void skip_spaces();
+  // Skips white space and the punctuation that has no meaning here. Returns true if an operand follows.
+  bool find_operand();
   // Both functions skip white space first.
   bool accept(std::string_view symbol);
   void expect(std::string_view symbol);
@@ -71,5 +88,7 @@ class QueryText {
 
 // Removes each backslash that precedes a character other than an ASCII letter or digit.
 [[nodiscard]] std::string unescape_query_text(std::string_view text);
+// For quoted text and parameters. Removes only the backslashes that precede ASCII punctuation or white space.
+[[nodiscard]] std::string unescape_literal(std::string_view text);
 
 }  // namespace redraft::search

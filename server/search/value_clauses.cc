@@ -46,17 +46,27 @@ bool ends_unescaped(std::string_view raw) {
   return (before.size() - (other == std::string_view::npos ? 0 : other + 1)) % 2 == 0;
 }
 
+// An apostrophe is part of the tag unless a pair of them encloses all of it.
+bool at_quoted_tag(QueryText& text) {
+  if (text.peek() != '\'') return text.peek() == '"';
+  std::size_t end = text.quoted_size();
+  if (end == 0) return false;
+  if (text.peek(end) == '*') ++end;
+  const char next = text.peek(text.after_spaces(end));
+  return next == '|' || next == '}';
+}
+
 Pattern take_tag(QueryText& text, const Field& field) {
   text.skip_spaces();
-  if (text.peek() == 'w' && text.peek(1) == '\'') return parse_wildcard(text, !field.case_sensitive);
+  if (text.at_wildcard()) return parse_wildcard(text, !field.case_sensitive);
   const bool any_before = text.accept("*");
   bool any_after = false;
   std::string literal;
-  if (text.peek() == '"' || text.rest().starts_with("''")) {
-    literal = unescape_query_text(text.take_quoted());
+  if (at_quoted_tag(text)) {
+    literal = unescape_literal(text.take_quoted());
     any_after = text.accept("*");
   } else if (text.at_parameter()) {
-    literal = text.take_parameter();
+    literal = unescape_literal(text.take_parameter());
     any_after = text.accept("*");
   } else {
     std::string_view raw = text.take_until("|{}");

@@ -39,7 +39,7 @@ TEST_F(QueryTest, MatchesWords) {
                {"w'?ber'", "c"}, {"\"w'm*n'\"", "c"}, {"%mon%", "c"},        {"%uber%", "c"},
                {"%mn%", ""},     {"%%mn%%", "c"}});
   expect_keys({{"runs", ""}}, "VERBATIM");
-  expect_keys({{"hello", "d"}}, "INFIELDS 1 u");
+  expect_keys({{"hello", "d"}, {"@t|u:hello", "d"}}, "INFIELDS 1 u");
   expect_keys({{"hello", "b"}}, "INKEYS 3 b c nothing");
   expect_keys({{"$w", "c"}, {"@t:$p*", "c"}}, "PARAMS 4 w MOON p good");
 }
@@ -65,6 +65,9 @@ TEST_F(QueryTest, CountsSlopAcrossFields) {
 }
 
 TEST_F(QueryTest, BindsOperatorsByDialect) {
+  expect_keys({{"@u:running hel*", ""}, {"-hello wor*", "c"}, {"(-hello) goo*", "c"}});
+  expect_keys(
+      {{"moon|hello @n:[1 1]", "a c"}, {"big|moon|hello @n:[1 1]", "a"}, {"big|moon|hello @n:[1 1]|wide", "a d"}});
   expect_keys({{"-hello moon", "c"}, {"@u:running hello", "b"}, {"big wide | \"goodbye\" moon", "c d"}});
   expect_keys({{"-hello moon", "a b c d"},
                {"@u:running hello", ""},
@@ -73,6 +76,11 @@ TEST_F(QueryTest, BindsOperatorsByDialect) {
                {"@u:big|moon", "d"},
                {"(*) (@g:{a\\-b})", "a"},
                {"( (@n:[1 1]) | (-@t:hello) )", "a c d"},
+               {"@nothing:{x} moon", "c"},
+               {"-@g:{a\\-b} @n:[1 9]", "b c d"},
+               {"@u:big | @t:moon", "d"},
+               {"@u:big the moon", ""},
+               {"@u:running the hello", "b"},
                {"@nothing:{x} | @g:word | @t:[1 2]", ""}},
               "DIALECT 1");
 }
@@ -81,6 +89,8 @@ TEST_F(QueryTest, MatchesTagsNumbersAndPoints) {
   expect_keys({{"@g:{ new york }", "a"},
                {"@g:{NEW\\ YORK | x\\|y}", "a b"},
                {"@g:{\"x|y\"}", "b"},
+               {"@g:{'x|y' | 'new y'*}", "a b"},
+               {"@g:{'x | it's}", ""},
                {"@g:{a-b} @g:{new*}", "a"},
                {"@g:({*york}|{x*})", "a b"},
                {"@g:{\"\"}", "b"},
