@@ -278,7 +278,8 @@ void check_against_model(std::uint64_t seed, std::size_t size, int steps) {
                                     << step.command[2]);
     ASSERT_EQ(node.run(step.command), step.reply);
     text = oracle.text();
-    ASSERT_EQ(node.run({"JSON.GET", "k"}), bulk(text));
+    const bool is_deleted = step.command[0] == "JSON.DEL" && step.reply != integer(0) && text.size() == 2;
+    ASSERT_EQ(node.run({"JSON.GET", "k"}), is_deleted ? kNull : bulk(text));
     node.store->free_some(8);
     if (!restorer) {
       restorer.emplace();

@@ -20,6 +20,7 @@ namespace {
 
 constexpr std::uint64_t kBloomChunkBytesMax = std::uint64_t{16} << 20;
 constexpr std::string_view kBadBloomChunk = "ERR received bad data";
+constexpr std::string_view kBadBloomOffset = "ERR invalid offset - no link found";
 
 std::string encode_chunk_header(const store::BloomShape& shape) {
   std::string to;
@@ -112,9 +113,12 @@ void bf_loadchunk(Context& context) {
     if (!shape) return context.reply.error(kBadBloomChunk);
     if (create_bloom(context, shape) == nullptr) return;
   } else {
-    if (*iterator <= static_cast<std::int64_t>(chunk.size())) return context.reply.error(kBadBloomChunk);
+    if (*iterator <= static_cast<std::int64_t>(chunk.size())) {
+      const bool is_offset = context.level >= kFourthLevel && *iterator > 0 && std::cmp_equal(*iterator, chunk.size());
+      return context.reply.error(is_offset ? kBadBloomOffset : kBadBloomChunk);
+    }
     const auto at = locate_chunk(filter->shape(), static_cast<std::uint64_t>(*iterator) - chunk.size() - 1);
-    if (!at) return context.reply.error("ERR invalid offset - no link found");
+    if (!at) return context.reply.error(kBadBloomOffset);
     if (chunk.size() > at->bytes_left) return context.reply.error("ERR invalid chunk - Too big for current filter");
     filter->write(at->layer, at->offset, chunk);
   }

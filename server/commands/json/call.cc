@@ -109,11 +109,17 @@ void JsonCall::refuse_reply() {
   context.reply.error(reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
 }
 
-bool JsonCall::commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits) {
+bool JsonCall::commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits,
+                      bool deletes_empty) {
   if (!check(edits.finish())) return false;
   if (edits.count() == 0) return true;
   if (context.command->is(kDenyOom) && !claim_memory(context, edits.added_bytes(), edits.removed_bytes())) return false;
-  apply(key, document, edits);
+  if (deletes_empty && edits.result_size() == std::string_view("{}").size()) {
+    remove_key(context, key);
+    notify_change(key);
+  } else {
+    apply(key, document, edits);
+  }
   if (!path.is_static()) send_value(key);
   return true;
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <forward_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -62,8 +63,10 @@ class JsonCall {
   // Replies with the error for a larger one.
   void refuse_reply();
 
-  // Finishes the edits, claims their memory and applies them to the key's document, unless there are none.
-  [[nodiscard]] bool commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits);
+  // Finishes the edits, claims their memory and applies them to the key's document, unless there are none. With
+  // `deletes_empty`, it deletes the key instead of leaving an empty array or object.
+  [[nodiscard]] bool commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits,
+                            bool deletes_empty = false);
   // The next two functions change a key for which memory has been claimed. They keep its expiry time and raise the
   // command's event. `document` is empty for a key that does not exist, and is invalid afterwards.
   void assign(std::string_view key, const OptionalDocument& document, std::string_view canonical);
@@ -79,6 +82,9 @@ class JsonCall {
   std::forward_list<std::string> texts_;
   std::uint64_t grown_bytes_ = 0;  // by which `texts_` are longer than their arguments
 };
+
+// Replies to JSON.GET with FORMAT EXPAND, or without `all_levels` to FORMAT EXPAND1. Requires RESP3.
+void answer_expanded_json(Context& context, store::JsonView document, std::span<const JsonPath> paths, bool all_levels);
 
 // Returns an error if a value of that depth does not fit inside so many containers.
 [[nodiscard]] Status check_json_depth(std::size_t containers, std::size_t depth);

@@ -71,7 +71,24 @@ class JsonText {
   std::string text_;
 };
 
-bool parse_json_get_options(JsonCall& call, json::Format& format, std::vector<JsonPath>& paths) {
+enum class JsonReplyForm : std::uint8_t { kText, kExpandedMatches, kExpanded };
+
+// Reads the word after FORMAT. As in Redis, RESP2 ignores an expanded form that follows a path.
+bool parse_json_reply_form(Context& context, std::size_t i, bool follows_path, JsonReplyForm& form) {
+  if (i == context.argument_count()) return answer_wrong_arity(context), false;
+  const std::string_view word = context.argument(i);
+  form = JsonReplyForm::kText;
+  if (word == "STRING") return true;
+  if (word != "EXPAND" && word != "EXPAND1") return context.reply.error("ERR wrong reply format"), false;
+  if (context.reply.resp3()) {
+    form = word == "EXPAND" ? JsonReplyForm::kExpanded : JsonReplyForm::kExpandedMatches;
+  } else if (!follows_path) {
+    return context.reply.error("ERR FORMAT argument is not supported on RESP2"), false;
+  }
+  return true;
+}
+
+bool parse_json_get_options(JsonCall& call, json::Format& format, JsonReplyForm& form, std::vector<JsonPath>& paths) {
   Context& context = call.context;
   std::set<std::string_view> seen;
   for (std::size_t i = 2; i < context.argument_count(); ++i) {
@@ -82,7 +99,10 @@ bool parse_json_get_options(JsonCall& call, json::Format& format, std::vector<Js
     if (option != nullptr) {
       if (++i == context.argument_count()) return answer_wrong_arity(context), false;
       *option = context.argument(i);
-    } else if (!option_is(context, i, "noescape") && seen.insert(context.argument(i)).second) {
+    } else if (context.level >= kFourthLevel && option_is(context, i, "format")) {
+      if (!parse_json_reply_form(context, ++i, !paths.empty(), form)) return false;
+    } else if (!option_is(context, i, "noescape") &&
+               (seen.insert(context.argument(i)).second || form != JsonReplyForm::kText)) {
       std::optional<JsonPath> path = call.path(i);
       if (!path) return false;
       paths.push_back(std::move(*path));
@@ -102,11 +122,14 @@ void json_get(Context& context) {
   const std::string_view only = context.argument_count() == 2 ? "." : context.argument(2);
   const bool is_root = context.argument_count() <= 3 && (only == "$" || only == ".");
   json::Format format;
+  JsonReplyForm form = JsonReplyForm::kText;
   std::vector<JsonPath> paths;
-  if (!is_root && !parse_json_get_options(call, format, paths)) return;
+  if (!is_root && !parse_json_get_options(call, format, form, paths)) return;
   if (!call.find(context.argument(1), document)) return;
   if (!document) return context.reply.null();
   if (is_root) return answer_json_root(context, *document, only == "$");
+  if (form != JsonReplyForm::kText)
+    return answer_expanded_json(context, *document, paths, form == JsonReplyForm::kExpanded);
 
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
   const std::size_t level = paths.size() > 1 ? 1 : 0;

@@ -25,6 +25,9 @@ class JsonRead {
     return !document || call.select(path, *document, matches);
   }
 
+  // Writes an array that has an array of matches for each path.
+  void answer_expanded(store::JsonView root, std::span<const JsonPath> paths, bool expands);
+
   [[nodiscard]] bool within_limits() const { return !call.budget.exhausted() && !too_large(); }
 
   // Calls `write` for the first match of a legacy path, which must have one, or for all matches in an array.
@@ -36,6 +39,10 @@ class JsonRead {
       call.budget.spend(2);
       write(*match);
     }
+    finish();
+  }
+  // Replaces the reply with an error if it has exceeded a limit.
+  void finish() {
     if (within_limits()) return;
     const bool is_too_large = too_large();
     reply.rollback(start_);
@@ -69,6 +76,28 @@ class JsonRead {
   std::size_t size_max_ = 0;
 };
 
+// With `expands`, arrays and objects become RESP arrays and maps. Otherwise they and strings stay JSON text.
+void answer_as_resp3(JsonRead& read, const json::Value& value, bool expands) {
+  json::Budget& budget = read.call.budget;
+  json::reserve_more(read.reply.out(), 0, &budget);
+  budget.spend(10);
+  if (value.is_null()) return read.reply.null();
+  if (value.is_boolean()) return read.reply.boolean(value.boolean());
+  if (value.kind() == json::Kind::kInteger) return read.reply.integer(value.integer());
+  if (value.is_number()) return read.reply.number(value.number());
+  if (!expands) {
+    read.scratch.clear();
+    value.append_text(read.scratch, &budget);
+    return read.bulk(read.scratch);
+  }
+  if (value.is_string()) return read.bulk(value.string(read.scratch, &budget));
+  value.is_object() ? read.reply.map(value.size(&budget)) : read.reply.array(value.size(&budget));
+  for (auto child = value.first(); child && read.within_limits(); child = child->next(&budget)) {
+    if (value.is_object()) read.bulk(child->name(read.scratch, &budget));
+    answer_as_resp3(read, *child, true);
+  }
+}
+
 void answer_as_resp(JsonRead& read, const json::Value& value) {
   json::reserve_more(read.reply.out(), 0, &read.call.budget);  // so that a long reply does not grow without a yield
   switch (value.kind()) {
@@ -95,6 +124,23 @@ void answer_as_resp(JsonRead& read, const json::Value& value) {
   }
 }
 
+void JsonRead::answer_expanded(store::JsonView root, std::span<const JsonPath> paths, bool expands) {
+  size_max_ = call.reply_max();
+  reply.array(paths.size());
+  for (auto each = paths.begin(); each != paths.end() && within_limits(); ++each) {
+    matches.clear();
+    if (const Status selected = each->select(root.root(), matches, call.budget, call.memory_max()); !selected) {
+      reply.rollback(start_);
+      return static_cast<void>(call.check(selected));
+    }
+    reply.array(matches.size());
+    for (auto match = matches.begin(); match != matches.end() && within_limits(); ++match) {
+      answer_as_resp3(*this, *match, expands);
+    }
+  }
+  finish();
+}
+
 // Returns the first index in [start, stop) that has the wanted value, or -1. A `stop` of 0 is the array's end.
 std::int64_t json_index_of(const json::Value& array, const json::Value& wanted, std::int64_t start, std::int64_t stop,
                            json::Budget& budget) {
@@ -114,6 +160,11 @@ std::int64_t json_index_of(const json::Value& array, const json::Value& wanted, 
 }
 
 }  // namespace
+
+void answer_expanded_json(Context& context, store::JsonView document, std::span<const JsonPath> paths,
+                          bool all_levels) {
+  JsonRead(context).answer_expanded(document, paths, all_levels);
+}
 
 void json_type(Context& context) {
   JsonRead read(context);

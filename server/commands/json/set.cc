@@ -171,11 +171,16 @@ class JsonKeyPlan {
 
 void json_set(Context& context) {
   JsonCondition condition = JsonCondition::kAlways;
-  if (context.argument_count() > 4) {
-    const bool if_absent = option_is(context, 4, "nx");
-    if (context.argument_count() > 5 || (!if_absent && !option_is(context, 4, "xx")))
+  for (std::size_t i = 4; i < context.argument_count(); ++i) {
+    const bool if_absent = option_is(context, i, "nx");
+    if (condition == JsonCondition::kAlways && (if_absent || option_is(context, i, "xx"))) {
+      condition = if_absent ? JsonCondition::kIfAbsent : JsonCondition::kIfPresent;
+    } else if (context.level < kFourthLevel || !option_is(context, i, "format") || ++i == context.argument_count()) {
       return answer_syntax_error(context);
-    condition = if_absent ? JsonCondition::kIfAbsent : JsonCondition::kIfPresent;
+    } else if (context.argument(i) != "JSON" && context.argument(i) != "STRING") {
+      return context.reply.error(context.argument(i) == "BSON" ? "ERR FORMAT BSON is not supported"
+                                                               : "ERR wrong format");
+    }
   }
   JsonCall call(context);
   const std::optional<JsonPath> path = call.path(2);

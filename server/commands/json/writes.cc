@@ -37,7 +37,9 @@ class JsonWrite {
     edits.emplace(document_->root(), call.budget, call.memory_max());
     return call.select(path, *document_, matches);
   }
-  [[nodiscard]] bool commit() { return call.commit(call.context.argument(1), *document_, path, *edits); }
+  [[nodiscard]] bool commit(bool deletes_empty = false) {
+    return call.commit(call.context.argument(1), *document_, path, *edits, deletes_empty);
+  }
 
   // Calls `change`, which returns a Result<Outcome>, for each match of the accepted kind, and commits. A legacy path
   // must have such a match, and keeps only the outcome of the last. Returns false after an error reply.
@@ -239,7 +241,8 @@ void json_del(Context& context) {
   for (auto match = write.matches.begin(); match != write.matches.end() && !write.edits->failed(); ++match) {
     write.edits->remove(*match, *match);
   }
-  if (write.commit()) context.reply.integer(static_cast<std::int64_t>(write.edits->count()));
+  if (write.commit(context.level >= kFourthLevel))
+    context.reply.integer(static_cast<std::int64_t>(write.edits->count()));
 }
 
 void json_clear(Context& context) {
