@@ -11,7 +11,8 @@ class Store;
 
 namespace redraft::search {
 
-// An option of FT.CONFIG. The registry stores those that differ from their defaults.
+// An option of FT.CONFIG. The registry stores those that differ from their defaults. The directives `search-*`
+// (replica/settings/settings_table.cc) write the same records.
 struct Option {
   std::string_view name;
   std::int64_t initial = 0;

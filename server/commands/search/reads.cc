@@ -110,8 +110,9 @@ void ft_config_get(Context& context) {
     if (!glob_matches(context.argument(2), option.name, steps, true)) continue;
     if (!context.reply.resp3()) context.reply.array(2);
     context.reply.bulk(option.name);
-    option.only_word.empty() ? context.reply.bulk_integer(search::option_value(context.store, option))
-                             : context.reply.bulk(option.only_word);
+    const std::int64_t value = search::option_value(context.store, option);
+    const std::string_view word = value < 0 && context.level >= kFourthLevel ? "unlimited" : option.only_word;
+    word.empty() ? context.reply.bulk_integer(value) : context.reply.bulk(word);
     ++count;
   }
   context.reply.resp3() ? context.reply.end_map(start, count) : context.reply.end_array(start, count);

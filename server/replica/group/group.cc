@@ -11,6 +11,7 @@
 #include "server/commands/feature_level.h"
 #include "server/replica/group/changed_defaults.h"
 #include "server/replica/group/distance.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
@@ -265,8 +266,9 @@ void Group::seed_if_bootstrapping() {
   const std::string password = all["requirepass"] = local::hashed_requirepass(settings_.values().require_pass);
   std::vector<std::string_view> arguments{"0"};
   for (const auto& [name, text] : all) {
-    if (settings_.scope(name) != Settings::Scope::kCluster) continue;
-    arguments.push_back(name);
+    const Directive& directive = *find_directive(name);
+    if (!directive.is(Directive::kCluster) || (!directive.search_record.empty() && text == directive.text)) continue;
+    arguments.push_back(directive.search_record.empty() ? std::string_view(name) : directive.search_record);
     arguments.push_back(text);
   }
   const std::string level = std::to_string(commands::kNewestLevel);

@@ -31,7 +31,9 @@ std::string shown_value(LocalContext& context, std::string_view name, const std:
   const Directive& directive = *find_directive(name);
   // Valkey's tools ask how many databases a slot has keys in.
   if (directive.name == "cluster-databases") return setting_text(context, "databases");
-  return directive.is(Directive::kCluster) ? context.actions.cluster_setting(directive.name).value_or(own) : own;
+  if (!directive.is(Directive::kCluster)) return own;
+  return context.actions.cluster_setting(directive.stored_name())
+      .value_or(directive.search_record.empty() ? own : std::string(directive.text));
 }
 
 // A tool may send back all that CONFIG GET returned. A directive that needs a restart is accepted if it stays the same.
@@ -64,6 +66,11 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
   if (name == "requirepass" && is_hashed_requirepass(value) &&
       context.actions.view().applied_level < commands::kFourthLevel) {
     return "a hashed password needs feature level 4";
+  }
+  // A shard of an older release would not adopt the value.
+  if (!find_directive(name)->search_record.empty() && has_several_shards(context.actions) &&
+      !context.actions.all_at_fourth_level()) {
+    return "it needs feature level 4 on all shards. Use FT.CONFIG SET";
   }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
     return "it cannot be used with several shards";
@@ -142,7 +149,7 @@ void config_set(LocalContext& context) {
     if (const std::string_view why = why_not_for_all_shards(context, *directives[n]); !why.empty()) {
       return failed(directives[n]->name, why);
     }
-    if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->name, *text);
+    if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->stored_name(), *text);
     if (is_set_for_all(context, *directives[n])) {
       replicated.emplace_back(shared_setting_name(*directives[n]),
                               shared_setting_record(*text, context.actions.view().wall_us));
@@ -255,7 +262,9 @@ void config_rewrite(LocalContext& context) {
       text += line + "\n";
     } else if (directive->is(Directive::kCluster)) {
       const Result<std::string> before = canonical_text(*directive, std::span(*words).subspan(1), {});
-      const std::optional<std::string> after = context.actions.cluster_setting(directive->name);
+      const std::optional<std::string> after = directive->search_record.empty()
+                                                   ? context.actions.cluster_setting(directive->name)
+                                                   : shown_value(context, directive->name, {});
       const bool stays = !before || !after || *before == *after ||
                          (directive->name == "requirepass" && hashed_requirepass(*before) == *after);
       text += (stays ? line : file_line(*directive, *after)) + "\n";

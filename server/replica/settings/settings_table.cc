@@ -141,6 +141,11 @@ constexpr Directive special(std::string_view name, Type type, std::uint16_t flag
                             void (*take)(Values&, std::string_view) = nullptr) {
   return {name, {}, type, flags, value, 0, 0, {}, take};
 }
+// The defaults and bounds are those of server/search/options.h.
+constexpr Directive search_option(std::string_view record, Directive directive) {
+  directive.search_record = record;
+  return directive;
+}
 
 // clang-format off
 constexpr auto kDirectives = std::to_array<Directive>({
@@ -374,6 +379,22 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("commandlog-large-reply-max-len", kEffect, "128", 0, kLongMax, {},
             take_number<&Values::large_reply_max_len>),
     flag("import-mode", kCluster, false),
+    search_option("search:option:CURSOR_MAX_IDLE",
+                  integer("search-cursor-max-idle", kCluster, "300000", 1, 86'400'000)),
+    search_option("search:option:DEFAULT_DIALECT",
+                  integer("search-default-dialect", kCluster, "1", 1, 4)),
+    search_option("search:option:TIMEOUT",
+                  integer("search-timeout", kCluster, "0", 0, 86'400'000)),
+    search_option("search:option:ON_TIMEOUT",
+                  choice("search-on-timeout", Directive::kCluster, "fail", "fail")),
+    search_option("search:option:MAXAGGREGATERESULTS",
+                  integer("search-max-aggregate-results", Directive::kCluster, "2147483648", -1, kLongMax)),
+    search_option("search:option:MAXPREFIXEXPANSIONS",
+                  integer("search-max-prefix-expansions", Directive::kCluster, "200", 1, kLongMax)),
+    search_option("search:option:MAXSEARCHRESULTS",
+                  integer("search-max-search-results", Directive::kCluster, "1000000", -1, kLongMax)),
+    search_option("search:option:MINPREFIX",
+                  integer("search-min-prefix", Directive::kCluster, "2", 1, kLongMax)),
     integer("active-defrag-cycle-us", kNone, "500", 0, 100000),
     text("cluster-announce-client-ipv4", kNone), text("cluster-announce-client-ipv6", kNone),
     integer("cluster-announce-client-port", kNone, "0", 0, 65535),

@@ -53,8 +53,12 @@ struct Directive {
   std::int64_t maximum = 0;
   std::string_view words;  // kEnum, kFlags: the permitted ones, in the order of the error message
   void (*take)(Values& values, std::string_view text) = nullptr;  // the canonical text into the typed value
+  // For an option of FT.CONFIG, the store's setting that holds it. The store has that setting only after a change.
+  std::string_view search_record = {};
 
   [[nodiscard]] bool is(Flag flag) const { return (flags & flag) != 0; }
+  // Returns the name of a cluster setting in the store and in the log.
+  [[nodiscard]] std::string_view stored_name() const { return search_record.empty() ? name : search_record; }
 };
 
 [[nodiscard]] std::span<const Directive> all_directives();

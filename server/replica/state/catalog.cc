@@ -43,6 +43,11 @@ bool belongs_to_catalog(const Directive& directive) {
   return directive.is(Directive::kCluster) && directive.name != store::Store::kSource;
 }
 
+const Directive* find_stored_directive(std::string_view name) {
+  const auto found = std::ranges::find(all_directives(), name, &Directive::stored_name);
+  return found == all_directives().end() ? nullptr : &*found;
+}
+
 std::optional<store::Scripts> decode_catalog_scripts(std::string_view bytes) {
   store::Scripts scripts;
   if (!scripts.decode(bytes) || !bytes.empty()) return std::nullopt;
@@ -93,8 +98,10 @@ Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with
     const std::string shared = shared_setting_name(directive);
     if (std::optional<std::string> record = store.setting(shared)) catalog.settings.emplace_back(shared, *record);
     if (!belongs_to_catalog(directive)) continue;
+    const std::optional<std::string> value = store.setting(directive.stored_name());
+    if (!value && !directive.search_record.empty()) continue;
     // A cluster that an earlier release has created lacks the newer settings, and uses their defaults.
-    catalog.settings.emplace_back(directive.name, store.setting(directive.name).value_or(std::string(directive.text)));
+    catalog.settings.emplace_back(directive.stored_name(), value.value_or(std::string(directive.text)));
   }
   for (const auto& [name, user] : store.users()) catalog.users.push_back({name, user.id, user.rules});
   if (!with_scripts) return catalog;
@@ -109,7 +116,7 @@ Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& sto
     return Error{ErrorCode::kInvalid, "ERR The catalog of users and settings is malformed"};
   }
   std::erase_if(catalog->settings, [](const auto& setting) {
-    return find_directive(setting.first) == nullptr && !is_shared_setting_name(setting.first);
+    return find_stored_directive(setting.first) == nullptr && !is_shared_setting_name(setting.first);
   });
   for (const auto& [name, value] : catalog->settings) {
     if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
@@ -147,8 +154,8 @@ void copy_catalog_record(const store::Store& from, store::Store& to) {
 
 bool is_catalog_setting(std::string_view name, std::string_view value) {
   if (is_shared_setting_name(name)) return true;  // each node checks the value when it adopts it
-  const Directive* const directive = find_directive(name);
-  if (directive == nullptr || directive->name != name || !belongs_to_catalog(*directive)) return false;
+  const Directive* const directive = find_stored_directive(name);
+  if (directive == nullptr || !belongs_to_catalog(*directive)) return false;
   const std::string word(value);
   const Result<std::string> canonical = canonical_text(*directive, std::span(&word, 1), directive->text);
   return canonical.ok() && *canonical == value;

@@ -95,14 +95,14 @@ class ConfigPlanner {
 
   void plan_setting(const Directive& directive) {
     const std::string wanted = value_of(directive.name, directive.text);
-    const std::string present = store_.setting(directive.name).value_or(std::string(directive.text));
+    const std::string present = store_.setting(directive.stored_name()).value_or(std::string(directive.text));
     const bool given = lines_.contains(directive.name);
     if (wanted == present || (!given && !changed(directive.name))) return;
     // Removing a line from the configuration resets the setting to its default, unless CONFIG SET has since changed it.
     const bool applies = changed(directive.name) && (given || previous_->has(directive.name, present));
     if (applies && !directive.is(Directive::kImmutable)) {
       explain(directive.name, "setting it to " + wanted);
-      return set(directive.name, wanted);
+      return set(directive.stored_name(), wanted);
     }
     warn(directive.name, "the cluster has " + (present.empty() ? "none" : present), how_to_set(directive, wanted));
   }

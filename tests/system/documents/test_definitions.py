@@ -33,6 +33,9 @@ class Definitions(IndexedTest, WithTools):
             self.assertRegex(call(node, *search_all("alias")), "no such index")
             connection.ask("FT.CONFIG", "SET", "DEFAULT_DIALECT", 1 + number % 2)
             self.assertEqual(ask(node, "FT.CONFIG", "GET", "DEFAULT_DIALECT")[0][1], b"%d" % (1 + number % 2))
+            connection.ask("CONFIG", "SET", "search-timeout", 60_000 + number)
+            self.assertEqual(ask(node, "FT.CONFIG", "GET", "TIMEOUT")[0][1], b"%d" % (60_000 + number))
+            self.assertEqual(ask(node, "CONFIG", "GET", "search-default-dialect")[1], b"%d" % (1 + number % 2))
             connection.ask("FT.DROPINDEX", "colors")
             self.assert_indexes(*CREATE)
 

@@ -67,6 +67,10 @@ def limits_producers(field):
     return probe
 
 
+def sets_search_option(option, value):
+    return Case(value, replies([[option, b"%d" % value]], ("FT.CONFIG", "GET", option)))
+
+
 def closes(*commands):
     def probe(port):
         try:
@@ -200,6 +204,9 @@ CASES = {
     "zset-max-listpack-entries": Case(2, encodes(b"skiplist", "ZADD", "k", 1, "a", 2, "b", 3, "c")),
     "zset-max-listpack-value": Case(10, encodes(b"skiplist", "ZADD", "k", 1, LONG_TEXT)),
     "list-max-listpack-size": Case(2, encodes(b"quicklist", "RPUSH", "k", *range(5))),
+    "search-cursor-max-idle": sets_search_option(b"CURSOR_MAX_IDLE", 7000),
+    "search-default-dialect": sets_search_option(b"DEFAULT_DIALECT", 2),
+    "search-timeout": sets_search_option(b"TIMEOUT", 7000),
     "stream-idmp-duration": Case(7, limits_producers(b"idmp-duration")),
     "stream-idmp-maxsize": Case(7, limits_producers(b"idmp-maxsize")),
     "stream-node-max-entries": Case(3, splits_stream(5, "v")),
