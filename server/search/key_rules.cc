@@ -18,12 +18,6 @@ constexpr double kKeyScoreMax = 1e9;
 constexpr auto kUnportableFunctions =
     std::to_array<std::string_view>({"^", "exp", "geodistance", "log", "log2", "split"});
 
-// In an aggregation, null differs from every value. In an index's filter, `@a != ""` must fail for a key without `a`.
-Value exists_and_differs(aggregate::Operands operands, aggregate::Budget& budget) {
-  return operands[0].is_null() ? Value(0.0) : aggregate::find_function("!=")->call(operands, budget);
-}
-constexpr aggregate::Function kExistsAndDiffers{"!=", 2, 2, exists_and_differs};
-
 // A path gets time in proportion to the size of the document, as the paths of the schema do.
 LoadWork work_for(const store::Key& key, store::Breather& breather) {
   return {.breather = &breather, .path_steps_max = 10'000 + 64 * std::uint64_t{key.size()}};
@@ -62,17 +56,20 @@ Status KeyRules::compile_filter(const Definition& definition, regex::Engine engi
     property = {*std::move(loader), field && definition.fields[*field].kind == FieldKind::kNumeric};
     return slot;
   };
-  Result<aggregate::Expression> filter = aggregate::Expression::parse(*definition.filter, resolve);
+  // The legacy grammar decides whether a filter is valid. The grammars differ there only at the limit of nesting.
+  using aggregate::Expression;
+  Result<Expression> filter = Expression::parse(*definition.filter, resolve, Expression::Grammar::kLegacy);
   if (!filter) return filter.error();
   for (const std::string_view name : kUnportableFunctions) {
     if (filter->calls(name)) return unsupported_feature(quoted_excerpt(name) + " in the FILTER of FT.CREATE");
   }
-  filter->replace(kExistsAndDiffers);
-  filter_ = *std::move(filter);
+  legacy_filter_ = *std::move(filter);
+  filter = Expression::parse(*definition.filter, resolve);
+  filter_ = filter ? *std::move(filter) : *legacy_filter_;
   return Done{};
 }
 
-KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breather, bool also_in_redis) const {
+KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breather, Rules rules) const {
   if (!filter_) return Verdict::kPasses;
   aggregate::Budget budget({}, 0);
   LoadWork work = work_for(key, breather);
@@ -85,14 +82,11 @@ KeyRules::Verdict KeyRules::test(const store::Key& key, store::Breather& breathe
     const std::optional<double> number = text && property.is_numeric ? parse_number(*text) : std::nullopt;
     row.push_back(number ? Value(*number) : text ? Value(*std::move(text)) : Value());
   }
-  bool passes = aggregate::is_true(filter_->evaluate(row, budget));
-  if (passes && also_in_redis && budget.ok()) {
-    budget.begin_row();
-    passes = filter_->holds_in_redis(row, budget);
-  }
+  std::optional<bool> passes = rules == Rules::kLegacy ? std::nullopt : filter_->holds_for_key(row, budget);
+  if (!passes && rules != Rules::kRedis) passes = legacy_filter_->holds_by_legacy_rules(row, budget);
   store::Steps(breather).step(64 * budget.steps());
   if (!budget.ok()) return Verdict::kTooCostly;
-  return passes ? Verdict::kPasses : Verdict::kFails;
+  return passes.value_or(false) ? Verdict::kPasses : Verdict::kFails;
 }
 
 std::optional<double> KeyRules::score(const store::Key& key, store::Breather& breather) const {

@@ -21,14 +21,19 @@ inline constexpr std::size_t kFilterPropertiesMax = 64;
 class KeyRules {
  public:
   enum class Verdict : std::uint8_t { kPasses, kFails, kTooCostly };
+  // Redis does not index a key for which the filter fails with an error, as `strlen(@a) > 1 || @b` does without `a`.
+  enum class Rules : std::uint8_t {
+    kIndex,   // Redis's verdict, and the legacy verdict after an error
+    kRedis,   // the key passes only by Redis's rules
+    kLegacy,  // the verdict of feature level 3
+  };
 
   // `engine` runs the regular expressions in the paths that the filter reads.
   [[nodiscard]] static Result<KeyRules> make(const Definition& definition,
                                              regex::Engine engine = regex::Engine::kMatcher);
 
-  // These functions require a key of the definition's type. Every key passes if there is no filter. With
-  // `also_in_redis`, the key must pass by Redis's stricter rules for missing values too.
-  [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather, bool also_in_redis = false) const;
+  // These functions require a key of the definition's type. Every key passes if there is no filter.
+  [[nodiscard]] Verdict test(const store::Key& key, store::Breather& breather, Rules rules = Rules::kIndex) const;
   // Returns nothing if there is no SCORE_FIELD, and the definition's score if the key has no valid one.
   [[nodiscard]] std::optional<double> score(const store::Key& key, store::Breather& breather) const;
   // Returns nothing unless the key's LANGUAGE_FIELD names a supported language.
@@ -43,6 +48,7 @@ class KeyRules {
   [[nodiscard]] Status compile_filter(const Definition& definition, regex::Engine engine);
 
   std::optional<aggregate::Expression> filter_;
+  std::optional<aggregate::Expression> legacy_filter_;  // the same text in the legacy grammar
   std::vector<Property> properties_;  // in the order of the filter's slots
   std::optional<Loader> score_loader_;
   std::optional<Loader> language_loader_;

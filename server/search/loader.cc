@@ -5,6 +5,7 @@
 
 #include "server/search/field_path.h"
 #include "server/search/syntax.h"
+#include "server/search/text.h"
 #include "server/store/hash.h"
 #include "server/store/json.h"
 #include "server/store/key.h"
@@ -34,14 +35,14 @@ class PathSelection {
   PathSelection(const PathSelection&) = delete;
   PathSelection& operator=(const PathSelection&) = delete;
 
-  std::optional<std::string> first() { return matches_.empty() ? std::nullopt : text_of(matches_.front()); }
+  std::optional<json::Value> first() { return matches_.empty() ? std::nullopt : std::optional(matches_.front()); }
 
-  std::optional<std::string> first_scalar() {
+  std::optional<json::Value> first_scalar() {
     for (const json::Value& match : matches_) {
-      if (!match.is_container() && !match.is_null()) return text_of(match);
+      if (!match.is_container() && !match.is_null()) return match;
       if (!match.is_array()) continue;
       for (auto element = match.first(); element && budget_.spend(1); element = element->next(&budget_)) {
-        if (!element->is_container() && !element->is_null()) return text_of(*element);
+        if (!element->is_container() && !element->is_null()) return element;
       }
     }
     if (!matches_.empty() && budget_.exhausted()) give_up(invalid_input("a path needs too many steps"));
@@ -64,9 +65,16 @@ class PathSelection {
     return text;
   }
 
- private:
-  std::optional<std::string> text_of(const json::Value& value) {
-    if (value.is_null()) return std::nullopt;
+  Value value_of(const std::optional<json::Value>& match) {
+    if (!match) return {};
+    if (match->is_null()) return Value(nullptr);
+    if (match->is_boolean()) return Value(match->boolean() ? 1.0 : 0.0);
+    return match->is_number() ? Value(match->number()) : Value(*text_of(match));
+  }
+
+  std::optional<std::string> text_of(const std::optional<json::Value>& match) {
+    if (!match || match->is_null()) return std::nullopt;
+    const json::Value& value = *match;
     if (value.is_boolean()) return std::string(value.boolean() ? "1" : "0");
     std::string text;
     if (!value.is_string()) {
@@ -78,6 +86,7 @@ class PathSelection {
     return std::string(bytes);
   }
 
+ private:
   [[nodiscard]] std::size_t bytes_max() const { return work_ == nullptr ? SIZE_MAX : work_->memory_max.bytes; }
 
   void give_up(const Error& error) {
@@ -110,10 +119,21 @@ Result<Loader> Loader::make(const Definition& definition, std::string_view name,
   return loader;
 }
 
-std::optional<std::string> Loader::load(const store::Key& key, LoadWork* work) const {
+Result<Loader> Loader::make_for_reply(const Definition& definition, std::string_view name, int dialect,
+                                      bool normalizes) {
+  Result<Loader> loader = make(definition, name, dialect);
+  if (!loader) return loader;
+  const std::optional<std::size_t> attribute = definition.find_field(name);
+  loader->is_key_name_ = name == "__key";
+  loader->is_numeric_ = attribute && definition.fields[*attribute].kind == FieldKind::kNumeric;
+  loader->folds_case_ = normalizes && attribute && is_normalized(definition, definition.fields[*attribute]);
+  return loader;
+}
+
+std::optional<std::string> Loader::load_stored(const store::Key& key, LoadWork* work) const {
   if (path_ != nullptr) {
     PathSelection selection(*path_, key, work);
-    return all_matches_ ? selection.all() : selection.first();
+    return all_matches_ ? selection.all() : selection.text_of(selection.first());
   }
   if (key.type() != store::Type::kHash) return std::nullopt;
   store::NumberText scratch;
@@ -123,8 +143,43 @@ std::optional<std::string> Loader::load(const store::Key& key, LoadWork* work) c
   return value ? std::optional<std::string>(*value) : std::nullopt;
 }
 
+Value Loader::load_value(const store::Key& key, LoadWork& work, bool only_first) const {
+  if (path_ != nullptr && (only_first || !all_matches_)) {
+    PathSelection selection(*path_, key, &work);
+    const std::optional<json::Value> first = selection.first();
+    const std::optional<json::Value> scalar = only_first ? selection.first_scalar() : first;
+    return selection.value_of(scalar || !first || !first->is_null() ? scalar : first);
+  }
+  std::optional<std::string> text = load_stored(key, &work);
+  if (!text) return is_key_name_ ? Value(key.name()) : Value();
+  if (const std::optional<double> number = is_numeric_ ? parse_number(*text) : std::nullopt) return Value(*number);
+  if (!folds_case_) return Value(*std::move(text));
+  std::string scratch;
+  store::Steps steps(work.breather);
+  return Value(fold_case(*text, scratch, steps));
+}
+
+std::optional<std::string> Loader::load(const store::Key& key, LoadWork* work) const {
+  Value value = load_value(key, *work);
+  if (value.is_number()) return format_number(value.number());
+  return value.is_string() ? std::optional(std::move(value).take_string()) : std::nullopt;
+}
+
 std::optional<std::string> Loader::load_first(const store::Key& key, LoadWork* work) const {
-  return path_ != nullptr ? PathSelection(*path_, key, work).first_scalar() : load(key, work);
+  if (path_ == nullptr) return load_stored(key, work);
+  PathSelection selection(*path_, key, work);
+  return selection.text_of(selection.first_scalar());
+}
+
+bool is_normalized(const Definition& definition, const Field& field) {
+  return !definition.is_json() && field.sortable && !field.unnormalized && !field.case_sensitive &&
+         field.kind != FieldKind::kNumeric;
+}
+
+std::vector<std::string> hidden_fields(const Definition& definition) {
+  std::vector<std::string> names;
+  if (definition.score_field) names.push_back(*definition.score_field);
+  return names;
 }
 
 void load_all(const store::Key& key, int dialect,

@@ -1,9 +1,11 @@
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <deque>
 #include <set>
 #include <utility>
 
+#include "resp/number.h"
 #include "server/search/rows/encoding.h"
 #include "server/search/search_request.h"
 #include "server/search/syntax.h"
@@ -82,8 +84,8 @@ class SearchMerge final : public Merge {
     row.distance = decoder_.number();
     row.content = decoder_.string();
     RowDecoder content(row.content);
-    for (; !content.at_end(); ++row.field_count) {
-      static_cast<void>(content.string());
+    while (!content.at_end()) {
+      if (is_shown(content.string())) ++row.field_count;
       static_cast<void>(content.string());
     }
     charge_steps(steps, row.field_count / 4);
@@ -95,6 +97,10 @@ class SearchMerge final : public Merge {
     nearest_.insert(nearest_.end(), row);
     if (nearest_.size() > command_.query.nearest->count) nearest_.erase(std::prev(nearest_.end()));
     return true;
+  }
+
+  [[nodiscard]] bool is_shown(std::string_view name) const {
+    return std::ranges::find(command_.hidden_fields, name) == command_.hidden_fields.end();
   }
 
   void keep(const SearchRow& row) {
@@ -135,14 +141,22 @@ class SearchMerge final : public Merge {
     if (begin(command_.with_sort_keys, "sortkey")) write_sort_key(reply, row.rank);
     if (begin(command_.with_content, "extra_attributes")) {
       reply.map(row.field_count);
-      for (RowDecoder content(row.content); !content.at_end();) reply.bulk(content.string());
+      for (RowDecoder content(row.content); !content.at_end();) {
+        const std::string_view name = content.string();
+        const std::string_view value = content.string();
+        if (!is_shown(name)) continue;
+        reply.bulk(name);
+        reply.bulk(value);
+      }
     }
   }
 
   void write_sort_key(resp::Writer& reply, const Rank& rank) const {
     if (!command_.has_sort_option || rank.is_missing) return reply.null();
     if (command_.sort_by == SearchCommand::SortBy::kText) return reply.bulk(std::string("$").append(rank.text));
-    reply.bulk(std::string("#").append(number_text(rank.number)));
+    char text[1 + resp::kDoubleTextMax] = {'#'};
+    const char* const end = std::to_chars(text + 1, std::end(text), rank.number, std::chars_format::general, 17).ptr;
+    reply.bulk(std::string_view(text, end));
   }
 
   const SearchCommand& command_;

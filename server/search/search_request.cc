@@ -165,7 +165,7 @@ class SearchParser {
     const Field& field = definition_.fields[command_.sort_position];
     command_.sort_by =
         field.kind == FieldKind::kNumeric ? SearchCommand::SortBy::kNumber : SearchCommand::SortBy::kText;
-    command_.folds_sort_text = field.sortable && !field.unnormalized;
+    command_.folds_sort_text = is_normalized(definition_, field);
     command_.sort_loader = *std::move(loader);
     return Done{};
   }
@@ -173,13 +173,17 @@ class SearchParser {
   Status choose_columns() {
     if (returned_ && returned_->empty()) command_.with_content = false;
     if (!command_.with_content) return Done{};
+    command_.hidden_fields = hidden_fields(definition_);
     if (!returned_) {
       command_.loads_all = true;
       const std::vector<std::string>& names = command_.query.distance_names;
       for (std::size_t i = 0; i < names.size(); ++i) command_.columns.push_back({names[i], i, std::nullopt});
-      if (definition_.is_json() && command_.sort_loader && *sort_name_ != "$") {
-        command_.columns.push_back({std::string(*sort_name_), 0, command_.sort_loader});
-      }
+      // The attribute of SORTBY is a column too, unless the whole key has it under the same name.
+      if (!command_.sort_loader || *sort_name_ == "$") return Done{};
+      if (!definition_.is_json() && *sort_name_ == definition_.fields[command_.sort_position].identifier) return Done{};
+      Result<Loader> loader = Loader::make_for_reply(definition_, *sort_name_, options_.dialect, true);
+      if (!loader) return loader.error();
+      command_.columns.push_back({std::string(*sort_name_), 0, *std::move(loader)});
       return Done{};
     }
     const Arguments words = *returned_;
@@ -198,7 +202,7 @@ class SearchParser {
         command_.columns.push_back({std::string(name), *distance, std::nullopt});
         continue;
       }
-      Result<Loader> loader = Loader::make(definition_, source, options_.dialect);
+      Result<Loader> loader = Loader::make_for_reply(definition_, source, options_.dialect);
       if (!loader) return loader.error();
       command_.columns.push_back({std::string(name), 0, *std::move(loader)});
     }

@@ -41,6 +41,7 @@ struct SearchCommand {
   bool has_sort_option = false;
 
   std::vector<Column> columns;
+  std::vector<std::string> hidden_fields;
   bool loads_all = false;  // the whole key follows the columns
   bool with_content = true;
   bool with_scores = false;

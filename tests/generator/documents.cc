@@ -130,7 +130,8 @@ class SearchWords {
   void add_aggregate() {
     add_query();
     add({"LOAD 3 @a @b @c", "LOAD 4 @__key @a @b @c", "LOAD *"});
-    maybe({"APPLY @c*2+1 AS x", "APPLY upper(@a) AS x", "FILTER @c>0", "FILTER exists(@b)"});
+    maybe({"FILTER exists(@c) APPLY @c*2+1 AS x", "APPLY upper(@a) AS x", "FILTER exists(@c)&&@c>0",
+           "FILTER exists(@b)"});
     if (choices_.one_in(2)) {
       add("GROUPBY 1 @b REDUCE");
       add({"COUNT 0", "COUNT_DISTINCT 1 @a", "SUM 1 @c", "MIN 1 @c", "MAX 1 @c", "AVG 1 @c", "TOLIST 1 @a",
@@ -139,6 +140,7 @@ class SearchWords {
     }
     maybe({"SORTBY 1 @b", "SORTBY 2 @b DESC MAX 2"});
     maybe({"LIMIT 0 2"});
+    add("WITHCOUNT");  // otherwise each node may choose other rows for the LIMIT
     add_parameters();
   }
 

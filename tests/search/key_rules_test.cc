@@ -33,6 +33,9 @@ TEST(IndexFilter, ChoosesHashes) {
       {"startswith(@t,'G')", "a1"},
       {"startswith(@__key,'a')", "a1 a2"},
       {"0", ""},
+      {"substr(@__key,0,-1)=='a'", "a1 a2"},
+      {"!@n==9", "a2 b1"},
+      {"strlen(@t)>4||@m==9", "a1 a2"},
   };
   for (const auto& [filter, keys] : cases) EXPECT_EQ(keys_passing(filter), keys) << filter;
 }

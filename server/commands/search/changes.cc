@@ -30,6 +30,7 @@ constexpr std::size_t kScannedKeysPerBreath = 256;
 // keys of its type and prefixes that pass its filter.
 void delete_covered_keys(Context& context, const search::Definition& definition, const search::KeyRules& rules) {
   const bool as_in_redis = context.level >= kFourthLevel;
+  const auto by = as_in_redis ? search::KeyRules::Rules::kRedis : search::KeyRules::Rules::kLegacy;
   const search::SchemaCheck schema(definition);
   store::Steps steps(context.breather);
   std::vector<std::string> names;
@@ -43,7 +44,7 @@ void delete_covered_keys(Context& context, const search::Definition& definition,
       const store::Key* const key = context.store.peek(0, name);
       if (key == nullptr) continue;
       steps.step(256 * definition.fields.size() + (definition.is_json() ? key->size() : 0));
-      if (rules.test(*key, context.breather, as_in_redis) == search::KeyRules::Verdict::kPasses &&
+      if (rules.test(*key, context.breather, by) == search::KeyRules::Verdict::kPasses &&
           (!as_in_redis || schema.fits(*key, context.breather))) {
         delete_key(context, name);
       }

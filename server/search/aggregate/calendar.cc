@@ -62,9 +62,11 @@ std::string_view expansion_of(char conversion) {
 }
 
 // Calls `literal(byte)` or `convert(conversion, flag)` for each item of a pattern, until one returns false. The flag
-// is 0 if there is none. Expansions contain no further expansions, so the recursion has one level.
+// is 0 if there is none. Expansions contain no further expansions, so the recursion has one level. With
+// `copies_unknown`, a conversion that is incomplete or refused is passed to `literal` instead.
 template <class Literal, class Convert>
-bool visit_pattern(std::string_view pattern, const Literal& literal, const Convert& convert) {
+bool visit_pattern(std::string_view pattern, const Literal& literal, const Convert& convert,
+                   bool copies_unknown = false) {
   for (std::size_t at = 0; at < pattern.size(); ++at) {
     if (pattern[at] != '%') {
       if (!literal(pattern[at])) return false;
@@ -73,14 +75,18 @@ bool visit_pattern(std::string_view pattern, const Literal& literal, const Conve
     const auto take_one_of = [&](std::string_view bytes) {
       return at + 1 < pattern.size() && bytes.find(pattern[at + 1]) != std::string_view::npos ? pattern[++at] : '\0';
     };
+    const std::size_t begin = at;
     const char flag = take_one_of("-_0");
     take_one_of("EO");  // English has no alternative forms
-    if (++at == pattern.size()) return false;
-    const std::string_view expansion = expansion_of(pattern[at]);
-    const bool accepted = !expansion.empty()   ? visit_pattern(expansion, literal, convert)
-                          : pattern[at] == '%' ? literal('%')
-                                               : convert(pattern[at], flag);
-    if (!accepted) return false;
+    if (++at < pattern.size()) {
+      const std::string_view expansion = expansion_of(pattern[at]);
+      const bool accepted = !expansion.empty()   ? visit_pattern(expansion, literal, convert)
+                            : pattern[at] == '%' ? literal('%')
+                                                 : convert(pattern[at], flag);
+      if (accepted) continue;
+    }
+    if (!copies_unknown) return false;
+    for (const char byte : pattern.substr(begin, at + 1 - begin)) literal(byte);
   }
   return true;
 }
@@ -161,7 +167,9 @@ std::optional<std::string> format_conversion(std::int64_t timestamp, char conver
 
 class TimeReader {
  public:
-  explicit TimeReader(std::string_view text) : rest_(text) {}
+  TimeReader(std::string_view text, TimeRules rules) : rest_(text), rules_(rules) {
+    if (rules == TimeRules::kRedis) time_ = {.year = 1900, .day = 0};
+  }
 
   bool literal(char byte) {
     if (resp::is_space(byte)) skip_spaces();
@@ -221,7 +229,7 @@ class TimeReader {
       time.month = 1;
       time.day = year_day_;
     }
-    return to_timestamp(time) - offset_seconds_;
+    return to_timestamp(time) - (rules_ == TimeRules::kLegacy ? offset_seconds_ : 0);
   }
 
  private:
@@ -283,6 +291,7 @@ class TimeReader {
   }
 
   std::string_view rest_;
+  TimeRules rules_;
   CivilTime time_;
   std::int64_t clock_hour_ = 0;  // from 1 to 12 if it was given
   std::int64_t half_day_ = 0;
@@ -316,7 +325,7 @@ std::int64_t day_of_year(std::int64_t timestamp) {
   return floor_divide(timestamp, kDaySeconds) - days_before(to_civil(timestamp).year, 1);
 }
 
-std::optional<std::string> format_timestamp(std::int64_t timestamp, std::string_view pattern) {
+std::optional<std::string> format_timestamp(std::int64_t timestamp, std::string_view pattern, TimeRules rules) {
   std::string text;
   const auto literal = [&](char byte) {
     text.push_back(byte);
@@ -327,12 +336,12 @@ std::optional<std::string> format_timestamp(std::int64_t timestamp, std::string_
     if (part) text.append(*part);
     return part.has_value();
   };
-  if (!visit_pattern(pattern, literal, convert)) return std::nullopt;
+  if (!visit_pattern(pattern, literal, convert, rules == TimeRules::kRedis)) return std::nullopt;
   return text;
 }
 
-std::optional<std::int64_t> parse_timestamp(std::string_view text, std::string_view pattern) {
-  TimeReader reader(text);
+std::optional<std::int64_t> parse_timestamp(std::string_view text, std::string_view pattern, TimeRules rules) {
+  TimeReader reader(text, rules);
   const auto literal = [&](char byte) { return reader.literal(byte); };
   const auto convert = [&](char conversion, char) { return reader.convert(conversion); };
   if (!visit_pattern(pattern, literal, convert)) return std::nullopt;

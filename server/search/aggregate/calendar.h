@@ -31,10 +31,17 @@ inline constexpr std::int64_t kTimestampMax = std::int64_t{1} << 53;
   return (number % divisor + divisor) % divisor;
 }
 
-// Works as POSIX strftime does, with %k, %l, %P and %s and the flags `-`, `_` and `0`. Fails for any other conversion.
-[[nodiscard]] std::optional<std::string> format_timestamp(std::int64_t timestamp, std::string_view pattern);
-// Works as POSIX strptime does, with %k, %l, %s and %z, and without week numbers and %C. Missing fields are those of
-// 1970-01-01 00:00:00, and text after the time is ignored.
-[[nodiscard]] std::optional<std::int64_t> parse_timestamp(std::string_view text, std::string_view pattern);
+// kLegacy is for `Function::legacy_call`.
+enum class TimeRules : bool { kRedis, kLegacy };
+
+// Works as POSIX strftime does, with %k, %l, %P and %s and the flags `-`, `_` and `0`. Any other conversion is copied,
+// or fails by the legacy rules.
+[[nodiscard]] std::optional<std::string> format_timestamp(std::int64_t timestamp, std::string_view pattern,
+                                                          TimeRules rules = TimeRules::kRedis);
+// Works as POSIX strptime does, with %k, %l, %s and %z, and without week numbers and %C. Text after the time is
+// ignored. As in Redis, missing fields are those of day 0 of January 1900, and the offset that %z reads is not applied.
+// By the legacy rules, they are those of 1970-01-01 and it is applied.
+[[nodiscard]] std::optional<std::int64_t> parse_timestamp(std::string_view text, std::string_view pattern,
+                                                          TimeRules rules = TimeRules::kRedis);
 
 }  // namespace redraft::search::aggregate

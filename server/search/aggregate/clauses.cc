@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "resp/number.h"
 #include "server/search/aggregate/budget.h"
@@ -73,6 +74,14 @@ class ClauseSplitter {
     return clause;
   }
 
+  ClauseText& page() {
+    if (!page_) {
+      page_ = command_.clauses.size();
+      add(Kind::kPage);
+    }
+    return command_.clauses[*page_];
+  }
+
   bool read_clause() {
     if (accept("load")) {
       if (grouped_) fail(invalid_input("ERR LOAD cannot follow GROUPBY"));
@@ -83,6 +92,7 @@ class ClauseSplitter {
       }
     } else if (accept("groupby")) {
       grouped_ = true;
+      page_.reset();
       add(Kind::kGroupBy).list = take(take_number());
     } else if (accept("reduce")) {
       const Kind previous = command_.clauses.empty() ? Kind::kLoad : command_.clauses.back().kind;
@@ -93,10 +103,17 @@ class ClauseSplitter {
       clause.list = take(take_number());
       if (accept("as")) clause.alias = take_text();
     } else if (accept("sortby")) {
-      add(Kind::kSortBy).list = take(take_number());
-      if (const std::uint64_t max = accept("max") ? take_number() : 0; max > 0) add(Kind::kLimit).count = max;
+      ClauseText& clause = page();
+      if (std::exchange(clause.is_sorted, true)) {
+        fail(invalid_input("ERR Multiple SORTBY steps are not allowed. Sort multiple fields in a single step"));
+      }
+      clause.list = take(take_number());
+      if (accept("max")) {
+        const std::uint64_t max = take_number();
+        clause.count = max > 0 ? std::optional(max) : std::nullopt;
+      }
     } else if (accept("limit")) {
-      ClauseText& clause = add(Kind::kLimit);
+      ClauseText& clause = page();
       clause.offset = take_number();
       clause.count = take_number();
     } else if (accept("apply")) {
@@ -124,8 +141,9 @@ class ClauseSplitter {
 
   void read_option() {
     if (accept("withcursor")) return read_cursor();
-    if (accept("withcount") || accept("withoutcount")) return;  // the total is always exact
-    if (accept("addscores")) {
+    if (accept("withcount") || accept("withoutcount")) {
+      command_.with_count = is_word(keyword_, "withcount");
+    } else if (accept("addscores")) {
       command_.add_scores = true;
     } else if (accept("format")) {
       if (!accept("string")) fail_arguments(": only STRING is supported");
@@ -153,6 +171,7 @@ class ClauseSplitter {
   std::size_t at_ = 3;
   std::string_view keyword_;
   bool grouped_ = false;
+  std::optional<std::size_t> page_;  // the position of the kPage clause after the last GROUPBY
   std::size_t pipeline_bytes_ = 0;
   CommandText command_;
   std::optional<Error> error_;

@@ -27,7 +27,7 @@ void Columns::load(std::string_view identifier, std::string_view name) {
   if (earlier.kind == Source::Kind::kScore || earlier.kind == Source::Kind::kDistance) {
     declare(name, earlier.kind).distance = earlier.distance;
   } else {
-    declare(name, identifier == "__key" ? Source::Kind::kKey : Source::Kind::kText, identifier);
+    declare(name, identifier == "__key" ? Source::Kind::kKey : Source::Kind::kField, identifier);
   }
 }
 
@@ -53,7 +53,7 @@ Result<std::size_t> Columns::resolve(std::string_view name) {
     if (name == "__key") {
       declare(name, Source::Kind::kKey);
     } else if (load_all_ && (!definition_.is_json() || name == "$")) {
-      declare(name, Source::Kind::kText, name);
+      declare(name, Source::Kind::kStored, name);
     } else if (definition_.find_field(name)) {
       declare(name, Source::Kind::kAttribute, name);
     } else {
@@ -62,8 +62,7 @@ Result<std::size_t> Columns::resolve(std::string_view name) {
   }
   Property& property = properties_[positions_.find(name)->second];
   if (!property.slot) {
-    const Result<std::size_t> slot =
-        add_source(property, property.kind == Source::Kind::kText ? Source::Kind::kTyped : *property.kind);
+    const Result<std::size_t> slot = add_source(property, property.is_loaded() ? Source::Kind::kTyped : *property.kind);
     if (!slot) return slot;
     property.slot = *slot;
   }
@@ -86,12 +85,13 @@ void Columns::begin_groups() {
 
 Result<Layout> Columns::finish() {
   Layout layout;
+  layout.hidden_fields = hidden_fields(definition_);
   for (const Property& property : properties_) {
-    // The reply shows a loaded field as it is stored, and not as the number or first value that steps have used.
-    const bool ready = property.slot && property.kind != Source::Kind::kText;
+    // The reply shows a loaded field in full, and not only the first value that steps have used.
+    const bool ready = property.slot && !property.is_loaded();
     const Result<std::size_t> slot = ready ? *property.slot : add_source(property, *property.kind);
     if (!slot) return slot.error();
-    layout.columns.push_back({property.name, *slot, property.kind.has_value()});
+    if (std::ranges::count(layout.hidden_fields, property.name) == 0) layout.columns.push_back({property.name, *slot});
   }
   if (load_all_ && !grouped_) {
     const Result<std::size_t> slot = add_source(Property(), Source::Kind::kAllFields);

@@ -20,13 +20,13 @@ namespace redraft::search::aggregate {
 struct Column {
   std::string name;
   std::size_t slot = 0;
-  bool omit_null = false;  // a field that a document lacks is left out, whereas a computed null is shown
 };
 
 // What the rows of the reply consist of.
 struct Layout {
   std::vector<Column> columns;
   std::optional<std::size_t> all_fields_slot;  // for LOAD *: an array of names and values
+  std::vector<std::string> hidden_fields;
 };
 
 // Tracks which properties exist at each point of a pipeline while it is parsed, and what the scan must load for them.
@@ -62,6 +62,8 @@ class Columns {
     std::string identifier;            // of a field
     std::size_t distance = 0;
     std::optional<std::size_t> slot;  // once a step uses the property
+
+    [[nodiscard]] bool is_loaded() const { return kind == Source::Kind::kField || kind == Source::Kind::kStored; }
   };
 
   Property& declare(std::string_view name, std::optional<Source::Kind> kind, std::string_view identifier = {});

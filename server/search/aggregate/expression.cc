@@ -16,7 +16,10 @@ struct BinaryOperator {
   int precedence;
 };
 
-// `!` and unary minus bind less tightly than `^` and more tightly than the rest. Only `^` groups to the right.
+// Unary minus binds less tightly than `^` and more tightly than the rest. `!` binds less tightly than a comparison.
+// Only
+// `^` groups to the right.
+constexpr int kComparisonPrecedence = 3;
 constexpr int kPowerPrecedence = 6;
 // A symbol comes before the symbols that are its prefixes.
 constexpr auto kBinaryOperators = std::to_array<BinaryOperator>({
@@ -39,11 +42,32 @@ bool is_name_byte(char c) {
   return letter || is_decimal_digit(c) || c == '_' || c == '.' || c == '$';
 }
 
+bool is_comparison(std::string_view name) {
+  const auto found = std::ranges::find(kBinaryOperators, name, &BinaryOperator::symbol);
+  return found != kBinaryOperators.end() && found->precedence == kComparisonPrecedence;
+}
+
+// Charges for making a value, and for the function that will read it.
+bool charge_value(const Value& value, Budget& budget) {
+  return budget.charge_row(1, 2 * (value.memory() - sizeof(Value)));
+}
+
+// Returns the first missing operand that the function needs. `&&`, `||` and `case` do not need all of theirs.
+std::optional<std::size_t> find_needed_missing(std::string_view name, Operands operands) {
+  const auto first = static_cast<std::size_t>(std::ranges::find_if(operands, &Value::is_missing) - operands.begin());
+  if (first == operands.size()) return std::nullopt;
+  if (first > 0 && name == (is_true(operands[0]) ? "||" : "&&")) return std::nullopt;
+  if (first == 0 || name != "case") return first;
+  const std::size_t chosen = is_true(operands[0]) ? 1 : 2;
+  return operands[chosen].is_missing() ? std::optional(chosen) : std::nullopt;
+}
+
 }  // namespace
 
 class Expression::Parser {
  public:
-  Parser(std::string_view text, const Resolver& resolve) : text_(text), resolve_(resolve) {}
+  Parser(std::string_view text, const Resolver& resolve, Grammar grammar)
+      : text_(text), resolve_(resolve), is_legacy_(grammar == Grammar::kLegacy) {}
 
   Result<Expression> parse() {
     if (Status parsed = parse_binary(0, 0); !parsed) return parsed.error();
@@ -93,8 +117,8 @@ class Expression::Parser {
   }
 
   Status parse_operand(std::size_t depth) {
-    if (accept("!")) return parse_unary("!", depth);
-    if (accept("-")) return parse_unary("u-", depth);
+    if (accept("!")) return is_legacy_ ? parse_unary("!", depth) : parse_not(depth);
+    if (accept("-")) return !is_legacy_ && at_digit() ? parse_number(-1) : parse_unary("u-", depth);
     if (accept("+")) return parse_unary("to_number", depth);
     if (accept("@")) return parse_property();
     if (accept("\"") || accept("'")) return parse_string(text_[at_ - 1]);
@@ -102,8 +126,20 @@ class Expression::Parser {
       if (Status parsed = parse_binary(0, depth + 1); !parsed) return parsed;
       return accept(")") ? Status(Done{}) : syntax_error();
     }
-    if (at_ < text_.size() && (is_decimal_digit(text_[at_]) || text_[at_] == '.')) return parse_number();
+    if (at_digit()) return parse_number(1);
     return parse_word(depth);
+  }
+
+  [[nodiscard]] bool at_digit() const {
+    return at_ < text_.size() && (is_decimal_digit(text_[at_]) || text_[at_] == '.');
+  }
+
+  // As in Redis, two negations cancel, so `!!5` is 5.
+  Status parse_not(std::size_t depth) {
+    if (Status parsed = parse_binary(kComparisonPrecedence, depth + 1); !parsed) return parsed;
+    const Call* const last = std::get_if<Call>(&result_.program_.back());
+    last != nullptr && last->function->name == "!" ? result_.program_.pop_back() : emit("!", 1);
+    return Done{};
   }
 
   Status parse_unary(std::string_view symbol, std::size_t depth) {
@@ -131,7 +167,7 @@ class Expression::Parser {
     if (name.empty()) return syntax_error();
     const Result<std::size_t> slot = resolve_(name);
     if (!slot) return slot.error();
-    result_.program_.emplace_back(Property{*slot});
+    result_.program_.emplace_back(Property{*slot, name});
     return Done{};
   }
 
@@ -151,12 +187,12 @@ class Expression::Parser {
     return Done{};
   }
 
-  Status parse_number() {
+  Status parse_number(double sign) {
     double number = 0;
     const auto [end, error] = std::from_chars(text_.data() + at_, text_.data() + text_.size(), number);
     if (error != std::errc()) return syntax_error();
     at_ = static_cast<std::size_t>(end - text_.data());
-    result_.program_.emplace_back(Value(number));
+    result_.program_.emplace_back(Value(sign * number));
     return Done{};
   }
 
@@ -166,7 +202,7 @@ class Expression::Parser {
     const std::string lower = ascii_lowercase(word);
     if (accept("(")) return parse_call(lower, depth);
     if (lower != "inf" && lower != "null") return invalid_at("ERR Unknown symbol ", word, "; a property begins with @");
-    result_.program_.emplace_back(lower == "inf" ? Value(std::numeric_limits<double>::infinity()) : Value());
+    result_.program_.emplace_back(lower == "inf" ? Value(std::numeric_limits<double>::infinity()) : Value(nullptr));
     return Done{};
   }
 
@@ -188,12 +224,13 @@ class Expression::Parser {
 
   std::string_view text_;
   const Resolver& resolve_;
+  bool is_legacy_;
   std::size_t at_ = 0;
   Expression result_;
 };
 
-Result<Expression> Expression::parse(std::string_view text, const Resolver& resolve) {
-  return Parser(text, resolve).parse();
+Result<Expression> Expression::parse(std::string_view text, const Resolver& resolve, Grammar grammar) {
+  return Parser(text, resolve, grammar).parse();
 }
 
 bool Expression::calls(std::string_view name) const {
@@ -203,67 +240,85 @@ bool Expression::calls(std::string_view name) const {
   });
 }
 
-void Expression::replace(const Function& function) {
-  for (auto& instruction : program_) {
-    Call* const call = std::get_if<Call>(&instruction);
-    if (call != nullptr && call->function->name == function.name) call->function = &function;
-  }
+Value Expression::load(const Instruction& instruction, const Row& row) {
+  const Property* const property = std::get_if<Property>(&instruction);
+  return property != nullptr ? row.at(property->slot) : std::get<Value>(instruction);
 }
 
-Value Expression::evaluate(const Row& row, Budget& budget) const {
+// All operands are computed. A failure is a missing value, which spreads only to the results that need it.
+Value Expression::run(const Row& row, Budget& budget, bool for_key, const Instruction*& cause) const {
   Row stack;
   stack.reserve(std::min<std::size_t>(program_.size(), 8));
-  for (const auto& instruction : program_) {
-    if (const Call* const call = std::get_if<Call>(&instruction)) {
-      Value result = call->function->call(Operands(stack).last(call->operands), budget);
-      stack.resize(stack.size() - call->operands);
-      stack.push_back(std::move(result));
-    } else if (const Property* const property = std::get_if<Property>(&instruction)) {
-      stack.push_back(row.at(property->slot));
+  // For each missing value of the stack: its instruction, and whether that is a property that nothing has used yet.
+  std::vector<std::pair<const Instruction*, bool>> failures;
+  for (const Instruction& instruction : program_) {
+    const Call* const call = std::get_if<Call>(&instruction);
+    std::pair failure(&instruction, call == nullptr);
+    Value result;
+    if (call == nullptr) {
+      result = load(instruction, row);
     } else {
-      stack.push_back(std::get<Value>(instruction));
+      const std::size_t first = stack.size() - call->operands;
+      const std::span<Value> operands = std::span(stack).subspan(first);
+      const std::string_view name = call->function->name;
+      std::optional<std::size_t> missing = failures.empty() ? std::nullopt : find_needed_missing(name, operands);
+      const auto is_absent = [&] { return missing && failures[first + *missing].second; };
+      while (for_key && is_absent() && (name == "&&" || name == "||")) {
+        operands[*missing] = Value(0.0);
+        missing = find_needed_missing(name, operands);
+      }
+      if (!missing) {
+        result = call->function->call(operands, budget);
+      } else if (is_absent() && (name == "exists" || (for_key && is_comparison(name)))) {
+        result = Value(0.0);
+      } else {
+        failure.first = failures[first + *missing].first;
+      }
+      stack.resize(first);
     }
-    // This pays for making the value, and for the function that will read it.
-    if (!budget.charge_row(1, 2 * (stack.back().memory() - sizeof(Value)))) return {};
+    if (!charge_value(result, budget)) return Value(nullptr);
+    if (result.is_missing()) {
+      failures.resize(stack.size());
+      failures.push_back(failure);
+    }
+    stack.push_back(std::move(result));
   }
+  if (stack.back().is_missing()) cause = failures.front().first;
   return std::move(stack.back());
 }
 
-bool Expression::holds_in_redis(const Row& row, Budget& budget) const {
-  constexpr auto kComparisons = std::to_array<std::string_view>({"==", "!=", "<", "<=", ">", ">="});
-  Row stack;
-  std::vector<bool> has_failed;  // for each value of the stack
-  for (const auto& instruction : program_) {
-    const Call* const call = std::get_if<Call>(&instruction);
-    if (call == nullptr) {
-      const Property* const property = std::get_if<Property>(&instruction);
-      stack.push_back(property != nullptr ? row.at(property->slot) : std::get<Value>(instruction));
-      has_failed.push_back(false);
-      continue;
-    }
-    const std::size_t first = stack.size() - call->operands;
-    const Operands operands = Operands(stack).subspan(first);
-    const std::string_view name = call->function->name;
-    const bool lacks_operand = std::ranges::any_of(operands, &Value::is_null);
-    Value result = call->function->call(operands, budget);
-    bool fails = false;
-    for (std::size_t i = first; i < stack.size(); ++i) fails = fails || has_failed[i];
-    if (name == "&&" || name == "||") {
-      if (is_true(operands[0]) == (name == "||")) fails = has_failed[first];
-    } else if (name == "case") {
-      fails = has_failed[first] || has_failed[first + (is_true(operands[0]) ? 1 : 2)];
-    } else if (std::ranges::find(kComparisons, name) != kComparisons.end()) {
-      if (lacks_operand) result = Value(0.0);
-    } else if (name != "exists") {
-      fails = fails || lacks_operand || result.is_null();
-    }
-    stack.resize(first);
-    stack.push_back(std::move(result));
-    has_failed.resize(first);
-    has_failed.push_back(fails);
-    if (!budget.charge_row(1, stack.back().memory())) return false;
+Value Expression::evaluate(const Row& row, Budget& budget) const {
+  const Instruction* cause = nullptr;
+  Value value = run(row, budget, false, cause);
+  if (const Property* const property = std::get_if<Property>(cause)) {
+    budget.fail(
+        invalid_at("ERR Could not find the value of ", property->name, " in a row; test it with exists()").message);
+  } else if (const Call* const call = std::get_if<Call>(cause)) {
+    const std::string_view name = call->function->name == "u-" ? "-" : call->function->name;
+    budget.fail((is_name_byte(name.front()) ? invalid_at("ERR Invalid argument for the function ", name)
+                                            : invalid_at("ERR Could not convert a value to a number for ", name))
+                    .message);
   }
-  return !has_failed.back() && is_true(stack.back());
+  return value;
+}
+
+std::optional<bool> Expression::holds_for_key(const Row& row, Budget& budget) const {
+  const Instruction* cause = nullptr;
+  const Value value = run(row, budget, true, cause);
+  return value.is_missing() ? std::nullopt : std::optional(is_true(value));
+}
+
+bool Expression::holds_by_legacy_rules(const Row& row, Budget& budget) const {
+  Row stack;
+  for (const Instruction& instruction : program_) {
+    const Call* const call = std::get_if<Call>(&instruction);
+    Value result = call == nullptr ? load(instruction, row)
+                                   : call->function->legacy_call(Operands(stack).last(call->operands), budget);
+    if (!charge_value(result, budget)) return false;
+    if (call != nullptr) stack.resize(stack.size() - call->operands);
+    stack.push_back(result.is_null() ? Value() : std::move(result));
+  }
+  return is_true(stack.back());
 }
 
 }  // namespace redraft::search::aggregate

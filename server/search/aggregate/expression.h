@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <variant>
 #include <vector>
@@ -19,31 +21,44 @@ class Expression {
   // Returns the position in a row of the property with this name.
   using Resolver = std::function<Result<std::size_t>(std::string_view name)>;
 
-  [[nodiscard]] static Result<Expression> parse(std::string_view text, const Resolver& resolve);
+  // In the legacy grammar, `!` binds more tightly than all operators except `^`, and `-2 ^ 2` is negative.
+  enum class Grammar : bool { kRedis, kLegacy };
 
-  // `row` must have every position that the resolver returned. The result is meaningless if the budget has failed.
+  [[nodiscard]] static Result<Expression> parse(std::string_view text, const Resolver& resolve,
+                                                Grammar grammar = Grammar::kRedis);
+
+  // In the next three functions, `row` must have every position that the resolver returned, and the result is
+  // meaningless if the budget has failed.
+
+  // Fails the budget if the result depends on a missing property, or on an operand that its function refuses.
   [[nodiscard]] Value evaluate(const Row& row, Budget& budget) const;
-
-  // Returns true if the expression is true by the rules of Redis. There, a comparison with a missing value is false,
-  // and a missing or unsuitable operand of any other function fails the whole expression, unless it is never evaluated.
-  [[nodiscard]] bool holds_in_redis(const Row& row, Budget& budget) const;
+  // Evaluates the FILTER of an index, in which a missing property is false, and so is a comparison with it. Returns
+  // nothing for any other failure.
+  [[nodiscard]] std::optional<bool> holds_for_key(const Row& row, Budget& budget) const;
+  // Evaluates that FILTER as feature level 3 does: a function returns null where it would fail.
+  [[nodiscard]] bool holds_by_legacy_rules(const Row& row, Budget& budget) const;
 
   // `name` is that of a function or an operator.
   [[nodiscard]] bool calls(std::string_view name) const;
-  // Makes the expression call `function`, which must outlive it, in place of the function with the same name.
-  void replace(const Function& function);
 
  private:
   class Parser;
   struct Property {
     std::size_t slot;
+    std::string name;
   };
   struct Call {
     const Function* function;
     std::size_t operands;
   };
 
-  std::vector<std::variant<Value, Property, Call>> program_;
+  using Instruction = std::variant<Value, Property, Call>;
+
+  // Returns a missing value if the evaluation fails, and sets `cause` to the instruction that is to blame.
+  [[nodiscard]] Value run(const Row& row, Budget& budget, bool for_key, const Instruction*& cause) const;
+  [[nodiscard]] static Value load(const Instruction& instruction, const Row& row);
+
+  std::vector<Instruction> program_;
 };
 
 }  // namespace redraft::search::aggregate

@@ -13,6 +13,7 @@ namespace {
 
 // A scan keeps the first rows in a tree, which is slower than sending all rows if very many are needed.
 constexpr std::size_t kRowsNeededMax = 20'000;
+constexpr std::uint64_t kSortedRowsDefault = 10;
 
 struct ReducerSyntax {
   std::string_view name;
@@ -29,7 +30,7 @@ constexpr auto kReducers = std::to_array<ReducerSyntax>({
     {"first_value", Reduce::Kind::kFirstValue, 1, 4},
     {"max", Reduce::Kind::kMax, 1, 1},
     {"min", Reduce::Kind::kMin, 1, 1},
-    {"quantile", Reduce::Kind::kQuantile, 2, 2},
+    {"quantile", Reduce::Kind::kQuantile, 2, 3},
     {"random_sample", Reduce::Kind::kSample, 2, 2},
     {"stddev", Reduce::Kind::kDeviation, 1, 1},
     {"sum", Reduce::Kind::kSum, 1, 1},
@@ -66,8 +67,7 @@ class StepBuilder {
         added = add_group(clauses[i].list, clauses.subspan(i + 1, reducers));
       }
       if (clauses[i].kind == Kind::kApply || clauses[i].kind == Kind::kFilter) added = add_compute(clauses[i]);
-      if (clauses[i].kind == Kind::kSortBy) added = add_sort(clauses[i].list);
-      if (clauses[i].kind == Kind::kLimit) add_limit(clauses[i].offset, clauses[i].count);
+      if (clauses[i].kind == Kind::kPage) added = add_page(clauses[i]);
       if (!added) return added.error();
     }
     return std::move(steps_);
@@ -104,7 +104,8 @@ class StepBuilder {
     return Done{};
   }
 
-  Status add_sort(Arguments list) {
+  Status add_page(const ClauseText& clause) {
+    const Arguments list = clause.list;
     Sort sort;
     for (std::size_t i = 0; i < list.size(); ++i) {
       const Result<std::size_t> slot = columns_.resolve(without_at(list[i]));
@@ -114,22 +115,9 @@ class StepBuilder {
       // A repeated property cannot change the order, and would let a key grow beyond its row.
       if (std::ranges::count(sort.columns, *slot, &Sort::By::slot) == 0) sort.columns.push_back({*slot, !descending});
     }
-    // Clients put LIMIT on either side of SORTBY to get a page of the sorted rows.
-    const bool limit_first = ends_with<Limit>(1) && !ends_with<Sort>(2);
-    steps_.emplace(steps_.end() - (limit_first ? 1 : 0), std::move(sort));
+    if (clause.is_sorted) steps_.emplace_back(std::move(sort));
+    steps_.emplace_back(Limit{clause.offset, clause.offset + clause.count.value_or(kSortedRowsDefault)});
     return Done{};
-  }
-
-  void add_limit(std::uint64_t offset, std::uint64_t count) {
-    if (!ends_with<Limit>(1)) steps_.emplace_back(Limit{0, UINT64_MAX});
-    Limit& limit = std::get<Limit>(steps_.back());
-    limit.begin += offset;
-    limit.end = std::min(limit.end, limit.begin + count);
-  }
-
-  template <class Type>
-  bool ends_with(std::size_t from_end) const {
-    return steps_.size() >= from_end && std::holds_alternative<Type>(steps_[steps_.size() - from_end]);
   }
 
   Status add_group(Arguments properties, std::span<const ClauseText> reducers) {
@@ -172,6 +160,8 @@ class StepBuilder {
     if (list.size() == 1) return reduce;
 
     if (reduce.kind != Reduce::Kind::kFirstValue) {
+      // The third argument of QUANTILE is the resolution of Redis's estimate.
+      if (list.size() == 3 && !parse_count(list[2])) return bad;
       reduce.parameter = resp::parse_double(list[1]).value_or(-1);
       if (reduce.parameter < 0 || (reduce.kind == Reduce::Kind::kQuantile && reduce.parameter > 1)) return bad;
       return reduce;
@@ -201,7 +191,7 @@ void add_count(std::vector<Step>& steps) {
 }
 
 // Gives the scan the steps at the start that need no other shard's rows.
-void divide(std::vector<Step> steps, Plan& plan) {
+void divide(std::vector<Step> steps, bool with_count, Plan& plan) {
   add_count(steps);
   auto rest = steps.begin();
   if (plan.query.nearest) {
@@ -209,10 +199,15 @@ void divide(std::vector<Step> steps, Plan& plan) {
     plan.merge_steps.emplace_back(Limit{0, plan.query.nearest->count});
   } else {
     for (; is_step<Compute>(*rest); ++rest) plan.scan_steps.push_back(std::get<Compute>(std::move(*rest)));
-    if (is_step<Sort>(*rest)) plan.first_sort = std::get<Sort>(std::move(*rest++));
+    const bool is_sorted = is_step<Sort>(*rest);
+    if (is_sorted) plan.first_sort = std::get<Sort>(std::move(*rest++));
     const auto limit = is_step<Count>(*rest) ? rest + 1 : rest;
-    if (limit != steps.end() && is_step<Limit>(*limit) && std::get<Limit>(*limit).end <= kRowsNeededMax) {
-      plan.rows_needed = std::get<Limit>(*limit).end;
+    const Limit* const page = limit == steps.end() ? nullptr : std::get_if<Limit>(&*limit);
+    if (page != nullptr && !is_sorted && !with_count && page->begin < page->end) {
+      plan.stops_after = page->end;
+      plan.merge_steps.emplace_back(Limit{0, page->end});  // so that the total does not depend on the number of shards
+    } else if (page != nullptr && page->end <= kRowsNeededMax) {
+      plan.rows_needed = page->end;
       rest = limit;  // without a Count, the total is the sum of the shards' counts
     }
   }
@@ -245,7 +240,7 @@ Result<Plan> parse_plan(const Definition& definition, Arguments arguments) {
   plan.layout = *std::move(layout);
   plan.sources = columns.take_sources();
   plan.scan_width = columns.scan_width();
-  divide(*std::move(steps), plan);
+  divide(*std::move(steps), command->with_count, plan);
   return plan;
 }
 

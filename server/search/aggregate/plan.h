@@ -20,7 +20,8 @@ namespace redraft::search::aggregate {
 // A parsed FT.AGGREGATE, with its pipeline divided between the two phases of request.h.
 //
 // The merge orders the rows of all shards by `first_sort` and then by key name before it runs its steps. Row order and
-// floating-point sums therefore depend neither on document ids nor on the distribution of keys over shards.
+// floating-point sums therefore depend neither on document ids nor on the distribution of keys over shards. The only
+// exception is `stops_after`.
 struct Plan {
   Query query;
   bool with_scores = false;
@@ -34,6 +35,9 @@ struct Plan {
   Sort first_sort;  // may have no columns; with KNN the distance takes its place
   // If set, the merge uses at most this many rows, so a shard sends only its first ones and the number of all.
   std::optional<std::size_t> rows_needed;
+  // If set, any rows will do, so a shard stops when it has this many. They stay in the order in which its index finds
+  // them, and the merge alternates between the shards. A larger number therefore only adds rows at the end.
+  std::optional<std::uint64_t> stops_after;
 
   std::vector<Step> merge_steps;
   Layout layout;

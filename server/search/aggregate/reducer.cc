@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <span>
 #include <string>
 #include <utility>
@@ -16,25 +17,25 @@ namespace {
 
 using Kind = Reduce::Kind;
 
-// COUNT, SUM, AVG and STDDEV. All except COUNT ignore values that are not numbers.
+// COUNT, SUM, AVG, STDDEV, MIN and MAX. All except COUNT ignore values that are not numbers, and STDDEV looks into
+// arrays.
 class Statistics final : public Reducer {
  public:
-  explicit Statistics(Kind kind) : kind_(kind) {}
+  Statistics(Kind kind, Budget& budget) : kind_(kind), budget_(budget) {}
 
   void add(const Value& value, const Value&) override {
-    const std::optional<double> number = kind_ == Kind::kCount ? 1.0 : value.to_number();
-    if (!number) return;
-    totals_.count += 1;
-    totals_.sum += *number;
-    const double deviation = *number - totals_.mean;  // Welford's method, which avoids cancellation
-    totals_.mean += deviation / totals_.count;
-    totals_.squared_deviations += deviation * (*number - totals_.mean);
+    if (kind_ == Kind::kCount) return add_number(1);
+    if (kind_ != Kind::kDeviation || !value.is_array()) return add_number(value.to_number());
+    budget_.charge_row(value.array().size());
+    for (const Value& item : value.array()) add_number(item.to_number());
   }
 
   std::optional<Value> finish() override {
     const Totals totals = std::exchange(totals_, {});
+    if (kind_ == Kind::kMin) return Value(totals.min);
+    if (kind_ == Kind::kMax) return Value(totals.max);
     if (kind_ == Kind::kAverage) return Value(totals.sum / totals.count);
-    if (kind_ != Kind::kDeviation) return Value(totals.sum);
+    if (kind_ != Kind::kDeviation) return Value(totals.count == 0 ? std::nan("") : totals.sum);
     return Value(totals.count < 2 ? 0 : std::sqrt(totals.squared_deviations / (totals.count - 1)));
   }
 
@@ -44,9 +45,23 @@ class Statistics final : public Reducer {
     double sum = 0;
     double mean = 0;
     double squared_deviations = 0;
+    double min = std::numeric_limits<double>::infinity();
+    double max = -std::numeric_limits<double>::infinity();
   };
 
+  void add_number(std::optional<double> number) {
+    if (!number) return;
+    totals_.count += 1;
+    totals_.sum += *number;
+    const double deviation = *number - totals_.mean;  // Welford's method, which avoids cancellation
+    totals_.mean += deviation / totals_.count;
+    totals_.squared_deviations += deviation * (*number - totals_.mean);
+    totals_.min = std::min(totals_.min, *number);
+    totals_.max = std::max(totals_.max, *number);
+  }
+
   Kind kind_;
+  Budget& budget_;
   Totals totals_;
 };
 
@@ -57,41 +72,16 @@ Value replace_kept(Value& kept, Value value, Budget& budget) {
   return std::exchange(kept, std::move(value));
 }
 
-// MIN and MAX of the numbers, or of the other values if there is no number.
-class Extreme final : public Reducer {
- public:
-  Extreme(bool smallest, Budget& budget) : smallest_(smallest), budget_(budget) {}
-
-  void add(const Value& value, const Value&) override {
-    const std::optional<double> number = value.to_number();
-    if (!number) {
-      if (compare_for_sort(value, other_, smallest_) < 0) replace_kept(other_, value, budget_);
-    } else if (!std::isnan(*number) && compare_for_sort(Value(*number), number_, smallest_) < 0) {
-      number_ = Value(*number);
-    }
-  }
-
-  std::optional<Value> finish() override {
-    Value other = replace_kept(other_, {}, budget_);
-    return number_.is_null() ? std::move(other) : std::exchange(number_, {});
-  }
-
- private:
-  bool smallest_;
-  Budget& budget_;
-  Value number_;
-  Value other_;
-};
-
+// Rows whose BY value is missing or null come last in both directions.
 class FirstValue final : public Reducer {
  public:
   FirstValue(bool ascending, Budget& budget) : ascending_(ascending), budget_(budget) {}
 
   void add(const Value& value, const Value& by) override {
-    if (has_first_ && compare_for_sort(by, by_, ascending_) >= 0) return;
+    if (has_first_ && (by.is_null() || compare_for_sort(by, by_, ascending_) >= 0)) return;
     has_first_ = true;
-    replace_kept(first_, value, budget_);
-    replace_kept(by_, by, budget_);
+    replace_kept(first_, value.is_missing() ? Value(nullptr) : value, budget_);
+    replace_kept(by_, by.is_null() ? Value() : by, budget_);
   }
 
   std::optional<Value> finish() override {
@@ -108,15 +98,14 @@ class FirstValue final : public Reducer {
   Value by_;
 };
 
-// COUNT_DISTINCT, QUANTILE, TOLIST and RANDOM_SAMPLE, which sort the group's values. They ignore null.
+// COUNT_DISTINCT, QUANTILE, TOLIST and RANDOM_SAMPLE, which sort the group's values. They ignore missing
+// values, and only the last two keep null.
 class Sorting final : public Reducer {
  public:
   Sorting(const Reduce& reduce, Budget& budget) : reduce_(reduce), budget_(budget), sorter_(budget) {}
 
   void add(const Value& value, const Value&) override {
-    if (reduce_.kind == Kind::kQuantile) {
-      if (const std::optional<double> number = value.to_number()) keep(Value(*number));
-    } else if (value.is_array() && reduce_.kind != Kind::kCountDistinct) {
+    if (value.is_array() && reduce_.kind != Kind::kCountDistinct) {
       for (const Value& item : value.array()) {
         if (budget_.charge_row(4, item.memory())) keep(item);
       }
@@ -128,7 +117,7 @@ class Sorting final : public Reducer {
   std::optional<Value> finish() override {
     const std::optional<Sorter::Record> record = sorter_.next();
     if (reduce_.kind == Kind::kQuantile) {
-      if (!record) return reset(Value());
+      if (!record) return reset(Value(std::nan("")));
       const double rank = std::ceil(reduce_.parameter * static_cast<double>(sorter_.size()));
       if (++count_ >= rank) return reset(RowDecoder(record->payload).value());
       return std::nullopt;
@@ -149,7 +138,14 @@ class Sorting final : public Reducer {
 
  private:
   void keep(const Value& value) {
-    if (value.is_null()) return;
+    if (reduce_.kind == Kind::kQuantile) {
+      if (const std::optional<double> number = value.to_number()) add_to_sorter(Value(*number));
+    } else if (reduce_.kind == Kind::kCountDistinct ? value.has_content() : !value.is_missing()) {
+      add_to_sorter(value);
+    }
+  }
+
+  void add_to_sorter(const Value& value) {
     std::string key;
     if (reduce_.kind == Kind::kSample) {
       append_position(key, mix(sorter_.size() + 1));  // a fixed shuffle, so that all nodes draw the same sample
@@ -186,10 +182,9 @@ std::unique_ptr<Reducer> make_reducer(const Reduce& reduce, Budget& budget) {
     case Kind::kSum:
     case Kind::kAverage:
     case Kind::kDeviation:
-      return std::make_unique<Statistics>(reduce.kind);
     case Kind::kMin:
     case Kind::kMax:
-      return std::make_unique<Extreme>(reduce.kind == Kind::kMin, budget);
+      return std::make_unique<Statistics>(reduce.kind, budget);
     case Kind::kFirstValue:
       return std::make_unique<FirstValue>(reduce.ascending, budget);
     case Kind::kCountDistinct:

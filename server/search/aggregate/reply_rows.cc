@@ -7,6 +7,7 @@
 namespace redraft::search::aggregate {
 
 ReplyRows::ReplyRows(const Layout& layout, Budget& budget) : layout_(layout), budget_(budget), arena_(budget) {
+  names_.insert(layout.hidden_fields.begin(), layout.hidden_fields.end());
   for (const Column& column : layout.columns) names_.insert(column.name);
 }
 
@@ -21,7 +22,7 @@ std::size_t ReplyRows::render(const Row& row, resp::Writer::Protocol protocol) {
   };
   for (const Column& column : layout_.columns) {
     const Value& value = row.at(column.slot);
-    if (!column.omit_null || !value.is_null()) write_pair(column.name, value);
+    if (!value.is_missing()) write_pair(column.name, value);
   }
   if (layout_.all_fields_slot) {
     const Value& all = row.at(*layout_.all_fields_slot);

@@ -39,7 +39,7 @@ class ReplyRows final : public Stage {
 
   const Layout& layout_;
   Budget& budget_;
-  std::set<std::string_view> names_;  // of the columns, which hide the fields of LOAD *
+  std::set<std::string_view> names_;  // the fields that LOAD * does not show
   std::string text_;
   Arena arena_;
   std::deque<Rendered> rows_;

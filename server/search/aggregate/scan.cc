@@ -57,7 +57,7 @@ class RowScan final : public Scan, private HitSink {
     const auto passes = [&](const Compute& step) { return step.run(row, budget_); };
     if (std::ranges::all_of(plan_.scan_steps, passes)) {
       keep(hit, row);
-    } else if (first_rows_) {
+    } else if (first_rows_ || plan_.stops_after) {
       const auto [block, is_new] = filtered_out_.try_emplace(hit.id / kIdsPerBlock);
       block->second.set(hit.id % kIdsPerBlock);
       if (is_new) budget_.hold(kBlockBytes);
@@ -66,19 +66,19 @@ class RowScan final : public Scan, private HitSink {
   }
 
   void remove(DocumentId id) override {
-    if (!first_rows_) {
-      const std::size_t size_before = writer_.size();
-      writer_.remove(id);
-      return budget_.hold(writer_.size() - size_before);
-    }
     const auto block = filtered_out_.find(id / kIdsPerBlock);
     if (block != filtered_out_.end() && block->second.test(id % kIdsPerBlock)) {
       block->second.reset(id % kIdsPerBlock);
-    } else {
-      first_rows_->remove(id);
-      --total_;
+      return;
     }
+    if (first_rows_ || plan_.stops_after) --total_;
+    if (first_rows_) return first_rows_->remove(id);
+    const std::size_t size_before = writer_.size();
+    writer_.remove(id);
+    budget_.hold(writer_.size() - size_before);
   }
+
+  [[nodiscard]] bool is_full() const override { return plan_.stops_after && total_ >= *plan_.stops_after; }
 
   Row load(const Hit& hit) {
     Row row(plan_.scan_width);
@@ -106,8 +106,9 @@ class RowScan final : public Scan, private HitSink {
     if (!budget_.ok()) return;
     std::string sort_key = plan_.first_sort.key_of(row);
     if (plan_.query.nearest) append_sort_key(sort_key, Value(hit.distances[0]));
+    if (plan_.stops_after) append_position(sort_key, rows_found_++);
     sort_key.append(hit.key);
-    if (first_rows_) ++total_;
+    if (first_rows_ || plan_.stops_after) ++total_;
     if (first_rows_ && !first_rows_->wants(sort_key)) return;
 
     RowEncoder encoded;
@@ -126,10 +127,12 @@ class RowScan final : public Scan, private HitSink {
   store::Breather* breather_ = nullptr;
   PartialWriter writer_;
 
-  // These serve Plan::rows_needed. A withdrawn hit lowers the total only if it had passed the filters.
+  // These serve Plan::rows_needed and Plan::stops_after. A withdrawn hit lowers the total only if it had passed the
+  // filters.
   std::optional<FirstRows> first_rows_;
   std::map<DocumentId, std::bitset<kIdsPerBlock>> filtered_out_;
   std::uint64_t total_ = 0;
+  std::uint64_t rows_found_ = 0;  // including the withdrawn ones
 };
 
 }  // namespace

@@ -19,7 +19,7 @@ std::uint64_t ordered_bits(double number) {
 }
 
 void append_ascending(std::string& key, const Value& value) {
-  key.push_back(static_cast<char>(static_cast<int>(value.kind()) + 1));
+  key.push_back(static_cast<char>(value.rank() + 1));
   if (value.is_number()) {
     append_position(key, ordered_bits(value.number()));
   } else if (value.is_string()) {
@@ -39,7 +39,7 @@ void append_ascending(std::string& key, const Value& value) {
 }  // namespace
 
 void append_sort_key(std::string& key, const Value& value, bool ascending) {
-  if (value.is_null()) return key.push_back(kHighestByte);
+  if (value.is_missing()) return key.push_back(kHighestByte);
   const std::size_t begin = key.size();
   append_ascending(key, value);
   if (ascending) return;

@@ -2,9 +2,6 @@
 
 #include <cmath>
 
-#include "resp/number.h"
-#include "server/search/text.h"
-
 namespace redraft::search::aggregate {
 
 Result<Source> Source::make(const Definition& definition, Kind kind, std::string_view identifier, int dialect) {
@@ -13,20 +10,12 @@ Result<Source> Source::make(const Definition& definition, Kind kind, std::string
   source.dialect_ = dialect;
   if (!source.needs_key() || kind == Kind::kAllFields) return source;
 
-  Result<Loader> loader = Loader::make(definition, identifier, dialect);
+  Result<Loader> loader = Loader::make_for_reply(definition, identifier, dialect, kind == Kind::kAttribute);
   if (!loader) return loader.error();
   source.loader_ = *std::move(loader);
-  if (const std::optional<std::size_t> position = source.loader_.field()) {
-    const Field& field = definition.fields[*position];
-    source.numeric_ = field.kind == FieldKind::kNumeric;
-    source.lower_case_ = kind == Kind::kAttribute && !definition.is_json() && field.sortable && !field.unnormalized &&
-                         !field.case_sensitive && !source.numeric_;
-  } else if (definition.is_json()) {
-    loader = Loader::make(definition, identifier, 3);
-    if (!loader) return loader.error();
-    source.json_loader_ = *std::move(loader);
-  }
-  source.first_value_ = definition.is_json() && (dialect >= 3 || source.numeric_);
+  const std::optional<std::size_t> position = source.loader_.field();
+  const bool is_numeric = position && definition.fields[*position].kind == FieldKind::kNumeric;
+  source.first_value_ = definition.is_json() && kind >= Kind::kTyped && (dialect >= 3 || is_numeric);
   return source;
 }
 
@@ -35,27 +24,9 @@ Value Source::read(const Hit& hit, const store::Key* key, LoadWork& work, Budget
   if (kind_ == Kind::kScore) return Value(hit.score);
   if (kind_ == Kind::kDistance) return std::isnan(hit.distances[distance]) ? Value() : Value(hit.distances[distance]);
   if (kind_ == Kind::kAllFields) return read_all(*key, work, budget);
-  if (kind_ != Kind::kText) return read_typed(*key, work);
-  std::optional<std::string> text = loader_.load(*key, &work);
+  if (kind_ != Kind::kStored) return loader_.load_value(*key, work, first_value_);
+  std::optional<std::string> text = loader_.load_stored(*key, &work);
   return text ? Value(*std::move(text)) : Value();
-}
-
-Value Source::read_typed(const store::Key& key, LoadWork& work) const {
-  std::optional<std::string> text = first_value_ ? loader_.load_first(key, &work) : loader_.load(key, &work);
-  if (!text) return {};
-  if (lower_case_) {
-    std::string scratch;
-    store::Steps steps(work.breather);
-    return Value(fold_case(*text, scratch, steps));
-  }
-  const std::optional<double> number = numeric_ || json_loader_ ? resp::parse_double(*text) : std::nullopt;
-  if (!number) return Value(*std::move(text));
-  if (json_loader_) {
-    const std::string matches = json_loader_->load(key, &work).value_or("");
-    const std::size_t first = matches.find_first_not_of('[');
-    if (first != std::string::npos && matches[first] == '"') return Value(*std::move(text));
-  }
-  return Value(*number);
 }
 
 Value Source::read_all(const store::Key& key, LoadWork& work, Budget& budget) const {

@@ -21,8 +21,9 @@ class Source {
     kKey,
     kScore,
     kDistance,
-    kText,       // a field as the reply shows it
-    kTyped,      // a field as steps use it: a NUMERIC attribute or a JSON number is a number
+    kField,      // a field that LOAD names
+    kStored,     // a field of LOAD *, in which a number keeps its stored text
+    kTyped,      // a field as steps use it, which is the first value of a JSON field with several
     kAttribute,  // as kTyped, for an attribute without LOAD. SORTABLE without UNF puts a hash's text in lower case.
     kAllFields,
   };
@@ -30,24 +31,20 @@ class Source {
   [[nodiscard]] static Result<Source> make(const Definition& definition, Kind kind, std::string_view identifier,
                                            int dialect);
 
-  [[nodiscard]] bool needs_key() const { return kind_ >= Kind::kText; }
-  // `key` may be null unless `needs_key()`. Returns null for a missing field.
+  [[nodiscard]] bool needs_key() const { return kind_ >= Kind::kField; }
+  // `key` may be null unless `needs_key()`.
   [[nodiscard]] Value read(const Hit& hit, const store::Key* key, LoadWork& work, Budget& budget) const;
 
   std::size_t slot = 0;
   std::size_t distance = 0;  // the position in Hit::distances
 
  private:
-  [[nodiscard]] Value read_typed(const store::Key& key, LoadWork& work) const;
   [[nodiscard]] Value read_all(const store::Key& key, LoadWork& work, Budget& budget) const;
 
   Kind kind_ = Kind::kKey;
   int dialect_ = 1;
   Loader loader_;
-  std::optional<Loader> json_loader_;  // gives JSON text, in which a number and a string of digits differ
-  bool numeric_ = false;
   bool first_value_ = false;
-  bool lower_case_ = false;
 };
 
 }  // namespace redraft::search::aggregate

@@ -108,7 +108,8 @@ class GroupStage final : public Stage {
     }
   }
 
-  // A row whose property is an array joins one group for each item.
+  // A row whose property is an array joins one group for each item. A missing property or an empty array counts as
+  // null, whose group comes last.
   void push(Row row) override {
     std::vector<std::size_t> choices(step_.slots.size());
     do {
@@ -117,9 +118,9 @@ class GroupStage final : public Stage {
       payload.count(step_.slots.size() + inputs_.size());
       for (std::size_t i = 0; i < choices.size(); ++i) {
         const Value& value = row.at(step_.slots[i]);
-        const Value& chosen = !value.is_array() ? value : value.array().empty() ? null_ : value.array()[choices[i]];
-        append_sort_key(key, chosen);
-        payload.value(chosen);
+        const Value& chosen = !value.is_array() ? value : value.array().empty() ? none_ : value.array()[choices[i]];
+        append_sort_key(key, chosen.is_null() ? none_ : chosen);
+        chosen.is_missing() ? payload.value(Value(nullptr)) : payload.value(chosen);
       }
       for (const std::size_t slot : inputs_) payload.value(row.at(slot));
       append_position(key, sorter_.size());
@@ -172,8 +173,8 @@ class GroupStage final : public Stage {
   void reduce(const Sorter::Record& record) {
     Row row = decode_held_row(record.payload, budget_);
     for (const Running& running : reducers_) {
-      const Value& value = running.value ? row.at(*running.value) : null_;
-      const Value& by = running.by ? row.at(*running.by) : null_;
+      const Value& value = running.value ? row.at(*running.value) : none_;
+      const Value& by = running.by ? row.at(*running.by) : none_;
       if (!budget_.charge_row(0, value.memory() + by.memory())) return;
       running.reducer->add(value, by);
     }
@@ -198,7 +199,7 @@ class GroupStage final : public Stage {
   const Group& step_;
   Stage& next_;
   Budget& budget_;
-  const Value null_;
+  const Value none_;
   std::vector<std::size_t> inputs_;  // the distinct slots that the reducers read
   std::vector<Running> reducers_;
   Sorter sorter_;

@@ -15,11 +15,11 @@ bool all_strings(Operands operands) {
 }
 
 Value lower_case(Operands operands, Budget&) {
-  return all_strings(operands) ? Value(ascii_lowercase(operands[0].string())) : Value();
+  return all_strings(operands) ? Value(ascii_lowercase(operands[0].string())) : Value(nullptr);
 }
 
 Value upper_case(Operands operands, Budget&) {
-  if (!all_strings(operands)) return {};
+  if (!all_strings(operands)) return Value(nullptr);
   std::string upper = operands[0].string();
   for (char& c : upper) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
   return Value(std::move(upper));
@@ -33,7 +33,8 @@ Value starts_with(Operands operands, Budget&) {
   return all_strings(operands) ? Value(operands[0].string().starts_with(operands[1].string()) ? 1.0 : 0.0) : Value();
 }
 
-// Counts occurrences that do not overlap. Unlike std::string_view::find, memmem takes linear time.
+// Unlike std::string_view::find, memmem takes linear time.
+template <bool kMayOverlap>
 Value count_occurrences(Operands operands, Budget& budget) {
   if (!all_strings(operands)) return {};
   std::string_view rest = operands[0].string();
@@ -41,44 +42,52 @@ Value count_occurrences(Operands operands, Budget& budget) {
   if (needle.empty()) return Value(static_cast<double>(rest.size() + 1));
   double count = 0;
   while (const void* found = memmem(rest.data(), rest.size(), needle.data(), needle.size())) {
-    if (!budget.charge_row(1)) return {};
-    rest.remove_prefix(static_cast<std::size_t>(static_cast<const char*>(found) - rest.data()) + needle.size());
+    if (!budget.charge_row(1, kMayOverlap ? needle.size() : 0)) return {};
+    const auto position = static_cast<std::size_t>(static_cast<const char*>(found) - rest.data());
+    rest.remove_prefix(position + (kMayOverlap ? 1 : needle.size()));
     ++count;
   }
   return Value(count);
 }
 
+// A negative offset counts from the end, and gives an empty string if it lies before the start. A negative count leaves
+// out that many bytes at the end.
 Value substring(Operands operands, Budget&) {
-  const std::optional<double> offset = operands[1].to_number();
-  const std::optional<double> count = operands[2].to_number();
-  if (!operands[0].is_string() || !offset || !count || std::isnan(*offset) || std::isnan(*count)) return {};
+  if (!operands[0].is_string() || !operands[1].is_number() || !operands[2].is_number()) return {};
+  const double offset = std::trunc(operands[1].number());
+  const double count = std::trunc(operands[2].number());
+  if (std::isnan(offset) || std::isnan(count)) return {};
   const std::string& text = operands[0].string();
   const auto size = static_cast<double>(text.size());
-  const double whole = std::trunc(*offset);
-  const double begin = std::clamp(whole < 0 ? size + whole : whole, 0.0, size);
-  const double length = *count < 0 ? size : std::min(*count, size);
+  const double begin = std::fabs(offset) > size ? size : offset < 0 ? size + offset : offset;
+  const double length = std::clamp(count < 0 ? size - begin + count : count, 0.0, size);
   return Value(text.substr(static_cast<std::size_t>(begin), static_cast<std::size_t>(length)));
 }
 
-// The items of an array are joined by commas.
+// Strings may spell the numbers, an offset before the start means the start, and any negative count means the rest of
+// the text.
+Value legacy_substring(Operands operands, Budget& budget) {
+  const std::optional<double> offset = operands[1].to_number();
+  const std::optional<double> count = operands[2].to_number();
+  if (!operands[0].is_string() || !offset || !count) return {};
+  const double begin = std::max(*offset, -static_cast<double>(operands[0].string().size()));
+  return substring(std::array{operands[0], Value(begin), Value(*count < 0 ? HUGE_VAL : *count)}, budget);
+}
+
+// An array adds no text.
 void append_text(std::string& out, const Value& value) {
   if (value.is_string()) out.append(value.string());
   if (value.is_number()) out.append(format_number(value.number()));
-  if (value.is_null()) out.append("(null)");
-  if (!value.is_array()) return;
-  for (const Value& item : value.array()) {
-    if (&item != value.array().data()) out.push_back(',');
-    append_text(out, item);
-  }
+  if (!value.has_content()) out.append("(null)");
 }
 
 Value to_text(Operands operands, Budget&) {
   std::string text;
-  append_text(text, operands[0]);
+  if (!operands[0].is_null()) append_text(text, operands[0]);
   return Value(std::move(text));
 }
 
-// Returns null if the pattern has a conversion other than %s and %%, or more conversions than operands.
+// Refuses a pattern with a conversion other than %s and %%, or with more conversions than operands.
 Value format_text(Operands operands, Budget& budget) {
   if (!operands[0].is_string()) return {};
   const std::string& pattern = operands[0].string();
@@ -127,13 +136,13 @@ Value split_text(Operands operands, Budget& budget) {
 }
 
 constexpr auto kStringFunctions = std::to_array<Function>({
-    {"contains", 2, 2, count_occurrences},
+    {"contains", 2, 2, count_occurrences<true>, count_occurrences<false>},
     {"format", 1, SIZE_MAX, format_text},
     {"lower", 1, 1, lower_case},
     {"split", 1, 3, split_text},
     {"startswith", 2, 2, starts_with},
     {"strlen", 1, 1, string_length},
-    {"substr", 3, 3, substring},
+    {"substr", 3, 3, substring, legacy_substring},
     {"to_str", 1, 1, to_text},
     {"upper", 1, 1, upper_case},
 });

@@ -8,16 +8,23 @@
 namespace redraft::search::aggregate {
 namespace {
 
-std::optional<std::int64_t> timestamp_of(const Value& value) {
+std::optional<std::int64_t> timestamp_of(const Value& value, bool rounds_down) {
   const std::optional<double> seconds = value.to_number();
   if (!seconds || !(std::fabs(*seconds) <= static_cast<double>(kTimestampMax))) return std::nullopt;
-  return static_cast<std::int64_t>(std::floor(*seconds));
+  return static_cast<std::int64_t>(rounds_down ? std::floor(*seconds) : *seconds);
+}
+
+// As in Redis, a time before 1970 gives null.
+template <std::int64_t (*kOperation)(std::int64_t), TimeRules kRules>
+Value of_timestamp(Operands operands, Budget&) {
+  const std::optional<std::int64_t> timestamp = timestamp_of(operands[0], true);
+  if (!timestamp || (kRules == TimeRules::kRedis && *timestamp < 0)) return Value(nullptr);
+  return Value(static_cast<double>(kOperation(*timestamp)));
 }
 
 template <std::int64_t (*kOperation)(std::int64_t)>
-Value of_timestamp(Operands operands, Budget&) {
-  const std::optional<std::int64_t> timestamp = timestamp_of(operands[0]);
-  return timestamp ? Value(static_cast<double>(kOperation(*timestamp))) : Value();
+constexpr Function timestamp_function(std::string_view name) {
+  return {name, 1, 1, of_timestamp<kOperation, TimeRules::kRedis>, of_timestamp<kOperation, TimeRules::kLegacy>};
 }
 
 template <std::int64_t CivilTime::*kField, std::int64_t kOffset = 0>
@@ -43,33 +50,36 @@ std::optional<std::string_view> time_pattern(Operands operands, Budget& budget) 
   return pattern;
 }
 
+template <TimeRules kRules>
 Value format_time(Operands operands, Budget& budget) {
-  const std::optional<std::int64_t> timestamp = timestamp_of(operands[0]);
+  const std::optional<std::int64_t> timestamp = timestamp_of(operands[0], kRules == TimeRules::kLegacy);
   const std::optional<std::string_view> pattern = time_pattern(operands, budget);
-  if (!timestamp || !pattern) return {};
-  std::optional<std::string> text = format_timestamp(*timestamp, *pattern);
-  return text ? Value(*std::move(text)) : Value();
+  if (!pattern) return {};
+  if (!timestamp || (kRules == TimeRules::kRedis && pattern->empty())) return Value(nullptr);
+  std::optional<std::string> text = format_timestamp(*timestamp, *pattern, kRules);
+  return text ? Value(*std::move(text)) : Value(nullptr);
 }
 
+template <TimeRules kRules>
 Value parse_time(Operands operands, Budget& budget) {
   const std::optional<std::string_view> pattern = time_pattern(operands, budget);
   if (!pattern || !operands[0].is_string()) return {};
-  const std::optional<std::int64_t> timestamp = parse_timestamp(operands[0].string(), *pattern);
-  return timestamp ? Value(static_cast<double>(*timestamp)) : Value();
+  const std::optional<std::int64_t> timestamp = parse_timestamp(operands[0].string(), *pattern, kRules);
+  return timestamp ? Value(static_cast<double>(*timestamp)) : Value(nullptr);
 }
 
 constexpr auto kTimeFunctions = std::to_array<Function>({
-    {"day", 1, 1, of_timestamp<start_of_period<86400>>},
-    {"dayofmonth", 1, 1, of_timestamp<calendar_field<&CivilTime::day>>},
-    {"dayofweek", 1, 1, of_timestamp<day_of_week>},
-    {"dayofyear", 1, 1, of_timestamp<day_of_year>},
-    {"hour", 1, 1, of_timestamp<start_of_period<3600>>},
-    {"minute", 1, 1, of_timestamp<start_of_period<60>>},
-    {"month", 1, 1, of_timestamp<start_of_month>},
-    {"monthofyear", 1, 1, of_timestamp<calendar_field<&CivilTime::month, -1>>},
-    {"parsetime", 1, 2, parse_time},
-    {"timefmt", 1, 2, format_time},
-    {"year", 1, 1, of_timestamp<calendar_field<&CivilTime::year>>},
+    timestamp_function<start_of_period<86400>>("day"),
+    timestamp_function<calendar_field<&CivilTime::day>>("dayofmonth"),
+    timestamp_function<day_of_week>("dayofweek"),
+    timestamp_function<day_of_year>("dayofyear"),
+    timestamp_function<start_of_period<3600>>("hour"),
+    timestamp_function<start_of_period<60>>("minute"),
+    timestamp_function<start_of_month>("month"),
+    timestamp_function<calendar_field<&CivilTime::month, -1>>("monthofyear"),
+    {"parsetime", 1, 2, parse_time<TimeRules::kRedis>, parse_time<TimeRules::kLegacy>},
+    {"timefmt", 1, 2, format_time<TimeRules::kRedis>, format_time<TimeRules::kLegacy>},
+    timestamp_function<calendar_field<&CivilTime::year>>("year"),
 });
 
 }  // namespace

@@ -78,7 +78,8 @@ Value RowDecoder::nested_value(std::size_t depth) {
   if (kind == Value::Kind::kNumber) return Value(number());
   if (kind == Value::Kind::kString) return Value(string());
   if (kind == Value::Kind::kArray && depth < Value::kDepthMax) return Value(values(depth + 1));
-  if (kind != Value::Kind::kNull) reject();
+  if (kind == Value::Kind::kNull) return Value(nullptr);
+  if (kind != Value::Kind::kMissing) reject();
   return {};
 }
 

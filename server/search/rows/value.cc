@@ -67,10 +67,10 @@ int compare_arrays(const Value::Array& left, const Value::Array& right) {
 }  // namespace
 
 int compare(const Value& left, const Value& right) {
-  if (left.kind() != right.kind()) return three_way(left.kind(), right.kind());
+  if (left.rank() != right.rank()) return three_way(left.rank(), right.rank());
   if (left.is_string()) return three_way(left.string().compare(right.string()), 0);
   if (left.is_array()) return compare_arrays(left.array(), right.array());
-  if (left.is_null()) return 0;
+  if (!left.has_content()) return 0;
   const bool left_is_nan = std::isnan(left.number());
   const bool right_is_nan = std::isnan(right.number());
   if (left_is_nan || right_is_nan) return three_way(left_is_nan, right_is_nan);
@@ -78,7 +78,7 @@ int compare(const Value& left, const Value& right) {
 }
 
 int compare_for_sort(const Value& left, const Value& right, bool ascending) {
-  if (left.is_null() || right.is_null()) return three_way(left.is_null(), right.is_null());
+  if (left.is_missing() || right.is_missing()) return three_way(left.is_missing(), right.is_missing());
   const int order = compare(left, right);
   return ascending ? order : -order;
 }

@@ -326,6 +326,13 @@ TEST_F(SearchCommands, ACursorBelongsToItsNodeAndUser) {
   EXPECT_EQ(pages.at(3).text, "Cursor not found");
 }
 
+TEST_F(SearchCommands, ACursorEndsWithAPageThatIsNotFull) {
+  begin_with_index(1, 2);
+  const std::string read = "FT.CURSOR READ i " + open_cursor("");
+  EXPECT_EQ(ask(read), "*2\r\n*1\r\n:2\r\n:0\r\n");
+  EXPECT_EQ(ask(read), "-Cursor not found\r\n");
+}
+
 TEST_F(SearchCommands, CursorsEndAndAreLimited) {
   begin_with_index(1, 3);
   EXPECT_EQ(ask("FT.CURSOR DEL i " + open_cursor("")), kOk);

@@ -93,5 +93,16 @@ TEST(IndexOptions, ThatOlderReleasesCannotParseNeedTheFourthLevel) {
   for (const char* change : changes) EXPECT_EQ(run(change), "+OK\r\n");
 }
 
+TEST_F(DroppedDocuments, AnEntryOfTheThirdLevelEvaluatesTheFilterByItsOwnRules) {
+  for (const std::string filter : {"substr(@a,0,-1)=='aaa'", "substr(@a,-9,'2')=='aa'", "contains(@a,'aa')==1", "!2+1",
+                                   "year(-1)==1969", "!exists(abs(@a))", "parsetime('1970','%Y')==0",
+                                   "!exists(timefmt(0,'%Q'))", "0/0!=1", "@b==NULL", "to_str(NULL)=='(null)'"}) {
+    for (const bool is_old : {true, false}) {
+      node_.level = is_old ? commands::kThirdLevel : commands::kFourthLevel;
+      EXPECT_EQ(deletes({"HSET", "k", "a", "aaa"}, "FILTER " + filter + " SCHEMA a TAG"), is_old) << filter;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace redraft::json

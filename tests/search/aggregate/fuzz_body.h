@@ -13,9 +13,12 @@ class AggregateFuzzer {
  public:
   static constexpr auto kPipelines = std::to_array<std::string_view>({
       "LOAD;*;SORTBY;2;@n;DESC;MAX;3",
-      "LOAD;4;__key;t;AS;u;APPLY;split(@u, ',', ' ');AS;l;GROUPBY;1;@l;REDUCE;TOLIST;1;@__key;REDUCE;AVG;1;@n",
-      "APPLY;format('%s:%s', upper(substr(@t, -2, 1)), @n ^ 2 % 7);AS;f;FILTER;!contains(@f, \"x\") || @n >= -1.5e1",
-      "APPLY;parsetime(timefmt(@n * 1e9, '%c %-j %V'), '%c');SORTBY;1;@t;LIMIT;1;2;WITHCURSOR;COUNT;2",
+      "LOAD;4;__key;t;AS;u;FILTER;exists(@u);APPLY;split(@u, ',', ' ');AS;l;GROUPBY;1;@l;"
+      "REDUCE;TOLIST;1;@__key;REDUCE;AVG;1;@n",
+      "FILTER;exists(@t) && exists(@n);APPLY;format('%s:%s', upper(substr(@t, -2, 1)), @n ^ 2 % 7);AS;f;"
+      "FILTER;!contains(@f, \"x\") || @n >= -1.5e1",
+      "FILTER;exists(@n) && @n < 9;APPLY;parsetime(timefmt(@n * 1e9, '%c %-j %V'), '%c');"
+      "SORTBY;1;@t;LIMIT;1;2;WITHCURSOR;COUNT;2",
       "APPLY;case(exists(@n), geodistance(@n, @n, '1,2'), month(0));AS;g;GROUPBY;0;REDUCE;QUANTILE;2;@g;0.5",
       "GROUPBY;1;@t;REDUCE;FIRST_VALUE;4;@n;BY;@t;DESC;AS;f;REDUCE;RANDOM_SAMPLE;2;@n;2;AS;r;SORTBY;2;@r;@f",
   });
@@ -30,9 +33,10 @@ class AggregateFuzzer {
     }
   }
 
-  // The reply does not depend on the number of shards. Returns false if it is an error.
+  // With WITHCOUNT, the reply does not depend on the number of shards. Returns false if it is an error.
   bool run_pipeline(std::string_view bytes) {
-    const Words words = words_of(std::string("*;").append(bytes), ';');
+    Words words = words_of(std::string("*;WITHCOUNT;").append(bytes), ';');
+    std::erase_if(words, [](const std::string& word) { return is_word(word, "WITHOUTCOUNT"); });
     const std::string reply = one_.run(words);
     const std::string sharded = three_.run(words);
     const bool accepted = reply.starts_with('[');

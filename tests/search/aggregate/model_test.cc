@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kModelSchema = "SCHEMA x NUMERIC y NUMERIC z NUMERIC";
 
-using Cell = std::optional<double>;
+using Cell = std::optional<double>;  // a number or null. A row has no cell for a missing value.
 using ModelRow = std::map<std::string, Cell>;
 using Documents = std::map<std::string, Fields>;
 
@@ -28,9 +28,9 @@ Fields random_document(Random& random) {
   return fields;
 }
 
-bool sorts_before(const Cell& left, const Cell& right, bool ascending) {
-  if (!left || !right) return left.has_value() && !right.has_value();
-  return ascending ? *left < *right : *left > *right;
+bool sorts_before(const ModelRow& left, const ModelRow& right, const std::string& name, bool ascending) {
+  if (!left.contains(name) || !right.contains(name)) return left.contains(name) && !right.contains(name);
+  return ascending ? left.at(name) < right.at(name) : left.at(name) > right.at(name);
 }
 
 // Draws a pipeline, and computes its reply for the documents.
@@ -48,8 +48,7 @@ class PipelineModel {
       if (kind == 0) add_apply();
       if (kind == 1) add_filter();
       if (kind == 2) add_group();
-      if (kind == 3) add_limit();
-      if (kind >= 4) add_sort();
+      if (kind >= 3 && !total_) add_page(kind >= 4);
     }
   }
 
@@ -76,14 +75,14 @@ class PipelineModel {
 
   void say(std::initializer_list<std::string_view> parts) {
     for (const std::string_view part : parts) command_.append(part);
-    after_limit_ = false;
   }
+  static std::string is_number(const std::string& name) { return "exists(@" + name + ")&&@" + name + "!=NULL"; }
 
   void add_apply() {
     const std::string left = pick();
     const std::string right = pick();
     const std::string target = random_.below(3) == 0 ? pick() : names_.emplace_back(new_name());
-    say({" APPLY @", left, "-2*@", right, " AS ", target});
+    say({" APPLY case(", is_number(left), "&&", is_number(right), ",@", left, "-2*@", right, ",NULL) AS ", target});
     for (ModelRow& row : rows_) {
       row[target] = cell(row, left) && cell(row, right) ? Cell(*cell(row, left) - 2 * *cell(row, right)) : Cell();
     }
@@ -92,31 +91,33 @@ class PipelineModel {
   void add_filter() {
     const std::string name = pick();
     const int bound = random_.below(5) - 2;
-    say({" FILTER @", name, ">=", std::to_string(bound)});
+    say({" FILTER exists(@", name, ")&&@", name, ">=", std::to_string(bound)});
     std::erase_if(rows_, [&](const ModelRow& row) { return !cell(row, name) || *cell(row, name) < bound; });
   }
 
-  void add_limit() {
-    const std::size_t offset = random_.below(std::size_t{4});
-    const std::size_t count = random_.below(std::size_t{30});
-    say({" LIMIT ", std::to_string(offset), " ", std::to_string(count)});
-    after_limit_ = true;
-    if (!total_) total_ = rows_.size();
+  void add_page(bool is_sorted) {
+    std::size_t offset = 0;
+    std::size_t count = 10;
+    if (is_sorted) add_sort();
+    if (!is_sorted || random_.below(2) == 0) {
+      offset = random_.below(std::size_t{4});
+      count = random_.below(std::size_t{30});
+      say({" LIMIT ", std::to_string(offset), " ", std::to_string(count)});
+    }
+    total_ = rows_.size();
     rows_.resize(std::min(rows_.size(), offset + count));
     rows_.erase(rows_.begin(), rows_.begin() + static_cast<std::ptrdiff_t>(std::min(offset, rows_.size())));
   }
 
   void add_sort() {
-    if (after_limit_) say({" FILTER 1"});  // a LIMIT directly before SORTBY would apply after it
     const std::array names = {pick(), pick()};
     const std::array ascending = {random_.below(2) == 0, random_.below(2) == 0};
     say({" SORTBY 4 @", names[0], ascending[0] ? " ASC @" : " DESC @", names[1], ascending[1] ? " ASC" : " DESC"});
     for (const std::size_t i : {1, 0}) {
       std::ranges::stable_sort(rows_, [&](const ModelRow& left, const ModelRow& right) {
-        return sorts_before(cell(left, names[i]), cell(right, names[i]), ascending[i]);
+        return sorts_before(left, right, names[i], ascending[i]);
       });
     }
-    if (random_.below(2) == 0) add_limit();
   }
 
   static Cell reduce(std::string_view reducer, const std::vector<ModelRow>& rows, const std::string& name) {
@@ -125,10 +126,10 @@ class PipelineModel {
     for (const ModelRow& row : rows) {
       if (cell(row, name)) sum += *sorted.insert(*cell(row, name));
     }
-    if (reducer == "SUM") return sum;
     if (reducer == "FIRST_VALUE") return cell(rows.front(), name);
     if (reducer == "COUNT_DISTINCT") return static_cast<double>(std::set(sorted.begin(), sorted.end()).size());
     if (sorted.empty()) return std::nullopt;
+    if (reducer == "SUM") return sum;
     return reducer == "MIN" ? *sorted.begin() : *sorted.rbegin();
   }
 
@@ -146,6 +147,7 @@ class PipelineModel {
       groups[key].push_back(row);
     }
     Words names(by.begin(), by.end());
+    std::string cleanup;  // turns the NaN and the infinities of a group without numbers into null
     say({" REDUCE COUNT 0 AS ", names.emplace_back(new_name())});
     rows_.clear();
     for (const auto& [key, rows] : groups) {
@@ -157,18 +159,20 @@ class PipelineModel {
       const char* reducer = std::array{"SUM", "FIRST_VALUE", "COUNT_DISTINCT", "MIN", "MAX"}.at(random_.below(5u));
       const std::string input = pick();
       say({" REDUCE ", reducer, " 1 @", input, " AS ", names.emplace_back(new_name())});
+      const std::string& name = names.back();
+      cleanup += " APPLY case(" + is_number(name) + "&&to_str(0*@" + name + ")=='0',@" + name + ",NULL) AS " + name;
       auto row = rows_.begin();
       for (const auto& [key, rows] : groups) (*row++)[names.back()] = reduce(reducer, rows, input);
     }
+    say({cleanup});
     names_ = names;
     total_.reset();
   }
 
   Random random_;
-  std::string command_ = "* FILTER 1||@x||@y||@z";  // brings the attributes into the reply in this order
+  std::string command_ = "* WITHCOUNT FILTER 1||@x||@y||@z";  // brings the attributes into the reply in this order
   Words names_ = {"x", "y", "z"};
   int names_made_ = 0;
-  bool after_limit_ = false;
   std::vector<ModelRow> rows_;
   std::optional<std::size_t> total_;
 };

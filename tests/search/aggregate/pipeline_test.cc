@@ -38,7 +38,7 @@ TEST_P(Shop, Load) {
       {"*", "[5 [] [] [] [] []]"},
       {"@color:{blue} LOAD 1 name", "[0]"},
       {"* LOAD 2 @__key in", "[5 [__key a] [__key b in x, y] [__key c in y] [__key d] [__key e]]"},
-      {"cherry load 4 @price as cost name", "[1 [cost 8.0 name Cherry]]"},
+      {"cherry load 4 @price as cost name", "[1 [cost 8 name Cherry]]"},
       {"egg LOAD *", "[1 [name Egg]]"},
       {"egg APPLY upper(@name) AS name APPLY exists(@in) LOAD *", "[1 [name EGG exists(@in) 0]]"},
       {"cherry APPLY @name AS copy", "[1 [name cherry copy cherry]]"},
@@ -47,15 +47,18 @@ TEST_P(Shop, Load) {
 
 TEST_P(Shop, FilterSortAndLimit) {
   expect_replies({
-      {"*;FILTER;@color == 'red' && @price < 9", "[2 [color red price 3] [color red price 8]]"},
+      {"* FILTER @price<9", "ERR Could not find the value of `price` in a row; test it with exists()"},
+      {"*;FILTER;exists(@color) && @color == 'red' && @price < 9", "[2 [color red price 3] [color red price 8]]"},
       {"* SORTBY 2 @price DESC", "[5 [price 10] [price 8] [price 3] [price 2.5] []]"},
-      {"* LOAD 1 price SORTBY 1 @price MAX 3 WITHCOUNT", "[5 [price 2.5] [price 3] [price 8.0]]"},
-      {"* SORTBY 1 @price MAX 3 LIMIT 2 5", "[5 [price 8]]"},
+      {"* LOAD 1 price SORTBY 1 @price MAX 3 WITHCOUNT", "[5 [price 2.5] [price 3] [price 8]]"},
+      {"* SORTBY 1 @price MAX 3 LIMIT 2 5", "[5 [price 8] [price 10] []]"},
       {"* LIMIT 1 1 SORTBY 1 @price", "[5 [price 3]]"},
       {"* SORTBY 4 @color DESC @price ASC LIMIT 0 2", "[5 [color red price 3] [color red price 8]]"},
-      {"* FILTER @price>2.5 LIMIT 0 0", "[3]"},
-      {"* LIMIT 4 18446744073709551615", "[5 []]"},
-      {"* LIMIT 0 2 FILTER @price>5", "[5 [price 10]]"},
+      {"* FILTER exists(@price)&&@price>2.5 LIMIT 0 0", "[3]"},
+      {"* LIMIT 4 18446744073709551615 WITHCOUNT", "[5 []]"},
+      {"* LIMIT 0 2 FILTER @price>5 WITHCOUNT", "[5 [price 10]]"},
+      {"* SORTBY 1 @price FILTER @price>2.5 LIMIT 0 2", "[5 [price 3]]"},
+      {"* LIMIT 1 2", "[3 [] []]"},
   });
 }
 
@@ -66,12 +69,12 @@ TEST_P(Shop, Reducers) {
   EXPECT_EQ(red("SUM 1 @price"), "[1 [r 21]]");
   EXPECT_EQ(red("AVG 1 @price"), "[1 [r 7]]");
   EXPECT_EQ(red("MIN 1 @price"), "[1 [r 3]]");
-  EXPECT_EQ(red("MAX 1 @name"), "[1 [r cherry]]");
+  EXPECT_EQ(red("MAX 1 @name"), "[1 [r -inf]]");
   EXPECT_EQ(red("STDDEV 1 @price"), "[1 [r 3.60555127546]]");
   EXPECT_EQ(red("QUANTILE 2 @price 0"), "[1 [r 3]]");
   EXPECT_EQ(red("QUANTILE 2 @price 0.5"), "[1 [r 8]]");
   EXPECT_EQ(red("QUANTILE 2 @price 1"), "[1 [r 10]]");
-  EXPECT_EQ(red("QUANTILE 2 @name 1"), "[1 [r nil]]");
+  EXPECT_EQ(red("QUANTILE 2 @name 1"), "[1 [r nan]]");
   EXPECT_EQ(red("COUNT_DISTINCTISH 1 @color"), "[1 [r 1]]");
   EXPECT_EQ(red("TOLIST 1 @price"), "[1 [r [3 8 10]]]");
   EXPECT_EQ(red("RANDOM_SAMPLE 2 @color 2"), "[1 [r [red red]]]");
@@ -85,8 +88,9 @@ TEST_P(Shop, Groups) {
       {"* GROUPBY 1 @color REDUCE COUNT 0 AS n SORTBY 2 @n DESC MAX 1", "[3 [color red n 3]]"},
       {"* GROUPBY 1 @color REDUCE COUNT 0 AS n GROUPBY 0 REDUCE Max 1 @n", "[1 [__generated_aliasmaxn 3]]"},
       {"@color:{blue} GROUPBY 0 REDUCE COUNT 0", "[0]"},
-      {"* LOAD 1 in APPLY split(@in) AS l GROUPBY 1 @l REDUCE COUNT 0 AS n", "[3 [l x n 1] [l y n 2] [l nil n 3]]"},
-      {"* LOAD * APPLY split(@in) AS l GROUPBY 0 REDUCE TOLIST 1 @l AS all", "[1 [all [x y]]]"},
+      {"* LOAD 1 in APPLY split(case(exists(@in),@in,'')) AS l GROUPBY 1 @l REDUCE COUNT 0 AS n",
+       "[3 [l x n 1] [l y n 2] [l nil n 3]]"},
+      {"* LOAD * FILTER exists(@in) APPLY split(@in) AS l GROUPBY 0 REDUCE TOLIST 1 @l AS all", "[1 [all [x y]]]"},
       {"berry LOAD 1 in APPLY split(@in) AS l APPLY @l AS m GROUPBY 2 @l @m",
        "[4 [l x m x] [l x m y] [l y m x] [l y m y]]"},
   });
@@ -147,6 +151,8 @@ TEST_P(Shop, Errors) {
       {"* GROUPBY 1 @color FILTER @price", "ERR Property `price` not loaded nor in pipeline"},
       {"* GROUPBY 1 @color LOAD 1 name", "ERR LOAD cannot follow GROUPBY"},
       {"* GROUPBY 1 @color REDUCE COUNT 0 AS color", "ERR Property `color` specified more than once"},
+      {"* SORTBY 1 @price SORTBY 1 @name",
+       "ERR Multiple SORTBY steps are not allowed. Sort multiple fields in a single step"},
       {"* REDUCE COUNT 0", "ERR REDUCE must follow GROUPBY"},
       {"* GROUPBY 0 REDUCE MEDIAN 0", "ERR No such reducer: `MEDIAN`"},
       {"* GROUPBY 0 REDUCE SUM 0", "ERR Bad arguments for the reducer `SUM`"},
@@ -199,10 +205,45 @@ TEST(JsonRows, KeepTheTypesOfTheirValues) {
   EXPECT_EQ(keys.run("* LOAD * FILTER @n==9"), R"([1 [n 9 $ {"n":9,"p":9,"s":"9"}]])");
   EXPECT_EQ(keys.run("* GROUPBY 1 @t REDUCE SUM 1 @n AS s"), "[2 [t X s 10] [t nil s 9]]");
   EXPECT_FALSE(keys.parse(words_of("* LOAD 1 $.[")));
+  keys.set_json("b", R"({"n":9,"p":null,"s":2.0})");
+  EXPECT_EQ(keys.run("* LOAD 6 $.p AS p $.s AS s FILTER @p!=10"), "[1 [p nil s 2]]");
+}
+
+TEST(UnsortedLimit, StopsTheScanAndGivesPagesThatFitTogether) {
+  for (const std::size_t shards : {1u, 3u}) {
+    ShardedKeys keys("SCHEMA n NUMERIC g TAG", shards);
+    for (int n = 0; n < 600; ++n) keys.set_hash(std::to_string(n), {{"n", std::to_string(n)}, {"g", "x"}});
+    keys.slice_steps = 2000;
+    for (const std::string query : {"*", "@g:{x}", "@n:[100 inf]"}) {
+      int slices = 0;
+      keys.between_slices = [&] { ++slices; };
+      // Returns the rows without the total, which is the number of rows that were needed.
+      const auto page = [&](int offset, int count) {
+        const std::string reply =
+            keys.run(Words{query, "FILTER", "@n%2", "LIMIT", std::to_string(offset), std::to_string(count)});
+        EXPECT_EQ(std::stoi(reply.substr(1)), offset + count) << reply;
+        EXPECT_EQ(std::ranges::count(reply, 'n'), count) << reply;
+        return reply.substr(reply.find(' '), reply.size() - reply.find(' ') - 1);
+      };
+      EXPECT_EQ(page(0, 4) + page(4, 1) + page(5, 7), page(0, 12));
+      EXPECT_EQ(slices, 0) << query;
+      EXPECT_TRUE(keys.run(Words{query, "FILTER", "@n>=100", "LIMIT", "0", "1", "WITHCOUNT"}).starts_with("[500 "));
+      EXPECT_GT(slices, 0) << query;
+    }
+  }
+}
+
+TEST(UnsortedLimit, ReplacesTheRowsThatAreWithdrawn) {
+  ShardedKeys keys("SCHEMA n NUMERIC", 1);
+  for (int n = 0; n < 400; ++n) keys.set_hash(std::to_string(n), {{"n", std::to_string(n)}}, n < 100 ? 1000 : 0);
+  keys.slice_steps = 20;
+  int slices = 0;
+  keys.between_slices = [&] { keys.clock_ms = ++slices > 10 ? 2000 : 0; };
+  EXPECT_EQ(keys.run("* FILTER @n%70==0 LIMIT 0 3"), "[3 [n 140] [n 210] [n 280]]");
 }
 
 TEST(ChangingKeys, AScanStartsAgainIfItsFirstRowsExpire) {
-  for (const char* command : {"* SORTBY 1 @n MAX 2", "* SORTBY 1 @n FILTER @n<102"}) {
+  for (const char* command : {"* SORTBY 1 @n MAX 2", "* FILTER @n<102 SORTBY 1 @n MAX 500"}) {
     ShardedKeys keys("SCHEMA n NUMERIC", 1);
     for (int n = 0; n < 400; ++n) keys.set_hash(std::to_string(n), {{"n", std::to_string(n)}}, n < 100 ? 1000 : 0);
     keys.slice_steps = 20;

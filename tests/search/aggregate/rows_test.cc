@@ -20,7 +20,7 @@ Value random_value(Random& random, int depth = 0) {
   constexpr double kInfinity = std::numeric_limits<double>::infinity();
   const std::array numbers = {-kInfinity, -2.5, -5e-324, -0.0, 0.0, 1.0, 1e300, kInfinity, std::nan(""), -std::nan("")};
   const int kind = random.below(depth < 2 ? 6 : 5);
-  if (kind == 0) return {};
+  if (kind == 0) return random.below(2) == 0 ? Value() : Value(nullptr);
   if (kind <= 2) return Value(numbers.at(random.below(numbers.size())));
   if (kind <= 4) {
     std::string string(random.below(std::size_t{4}), '\0');
@@ -40,8 +40,9 @@ TEST(Value, FormatsNumbersWithTwelveDigits) {
   for (const auto& [number, text] : cases) EXPECT_EQ(format_number(number), text);
 }
 
-TEST(Value, SortsNullLastInBothDirections) {
-  const Row ascending = {Value(-1.0), Value(2.0), Value(std::nan("")), Value("10"), Value("9"), Value(Row{})};
+TEST(Value, SortsAMissingValueLastInBothDirections) {
+  const Row ascending = {Value(nullptr), Value(-1.0), Value(2.0),  Value(std::nan("")),
+                         Value("10"),    Value("9"),  Value(Row{})};
   for (std::size_t i = 0; i < ascending.size(); ++i) {
     for (std::size_t j = 0; j < i; ++j) {
       EXPECT_GT(compare_for_sort(ascending[i], ascending[j], true), 0);
@@ -96,8 +97,8 @@ TEST(Encoding, RefusesDeepNestingAndUnknownKinds) {
     EXPECT_EQ(decoder.value() == nested, depth <= Value::kDepthMax);
     EXPECT_EQ(decoder.ok(), depth <= Value::kDepthMax);
   }
-  RowDecoder unknown("\x04");
-  EXPECT_TRUE(unknown.value().is_null() && !unknown.ok());
+  RowDecoder unknown("\x05");
+  EXPECT_TRUE(unknown.value().is_missing() && !unknown.ok());
 }
 
 TEST(PartialResult, HasTheRowsThatWereNotWithdrawn) {

@@ -21,7 +21,7 @@ constexpr std::uint64_t kCursorNumbers = (std::uint64_t{1} << 53) / SearchCursor
 void SearchCursors::open(std::uint32_t user, commands::PreparedSearch search, std::unique_ptr<search::Merge> merge,
                          resp::Writer& reply) {
   const search::Request::CursorOptions options = search.request->cursor();
-  if (merge->rows_left() > options.rows && !has_room_for(*merge)) {
+  if (merge->rows_left() >= options.rows && !has_room_for(*merge)) {
     return reply.error("ERR Too many cursors are open on this node, or their rows take too much memory");
   }
   const store::Store& store = *group_.state().store();
@@ -74,9 +74,10 @@ void SearchCursors::run(std::uint32_t user, commands::CommandId id, Arguments ar
 void SearchCursors::write_page(Cursors::iterator at, resp::Writer& reply) {
   Cursor& cursor = at->second;
   cursor.used_us = now_.monotonic_us;
+  // As in Redis, only a page that is not full is the last, so it may be empty.
+  const bool is_last = cursor.merge->rows_left() < cursor.page_rows;
   reply.array(2);
   cursor.merge->write(reply, cursor.page_rows);
-  const bool is_last = cursor.merge->rows_left() == 0;
   reply.integer(is_last ? 0 : static_cast<std::int64_t>(at->first));
   if (is_last) cursors_.erase(at);
 }
