@@ -180,11 +180,11 @@ class Process:
 class RedisServer(Process):
     """Debian's redis-server, the oracle."""
 
-    def __init__(self, *options, environment=None):
+    def __init__(self, *options, environment=None, program="redis-server"):
         self.temporary = tempfile.mkdtemp(prefix="redis-")
         port, data = free_ports(1)[0], Path(self.temporary) / "data"
         super().__init__(data, port, [
-            "redis-server", "--port", port, "--bind", "127.0.0.1", "--dir", data, "--save", "",
+            program, "--port", port, "--bind", "127.0.0.1", "--dir", data, "--save", "",
             "--enable-debug-command", "yes", *options], environment)
 
     def __enter__(self):
