@@ -40,6 +40,7 @@ struct Clause {
   std::size_t field = 0;
   double weight = 1;
   std::vector<Clause> children;
+  bool names_field = false;  // it is all that follows an `@field:`
 
   // kAnd: how many other words may lie between the children's words, and whether those must be in order.
   std::optional<std::size_t> slop;

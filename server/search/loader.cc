@@ -1,6 +1,7 @@
 #include "server/search/loader.h"
 
 #include <algorithm>
+#include <cmath>
 #include <vector>
 
 #include "server/search/field_path.h"
@@ -161,6 +162,13 @@ Value Loader::load_value(const store::Key& key, LoadWork& work, bool only_first)
 
 std::optional<std::string> Loader::load(const store::Key& key, LoadWork* work) const {
   Value value = load_value(key, *work);
+  if (value.is_number() && std::abs(value.number()) >= 0x1p53) {
+    // Redis would round an integer such as a 64-bit id.
+    std::optional<std::string> stored = load_stored(key, work);
+    if (stored && stored->find_first_not_of("0123456789", stored->starts_with('-') ? 1 : 0) == std::string::npos) {
+      return stored;
+    }
+  }
   if (value.is_number()) return format_number(value.number());
   return value.is_string() ? std::optional(std::move(value).take_string()) : std::nullopt;
 }
@@ -178,6 +186,7 @@ bool is_normalized(const Definition& definition, const Field& field) {
 
 std::vector<std::string> hidden_fields(const Definition& definition) {
   std::vector<std::string> names;
+  if (definition.language_field) names.push_back(*definition.language_field);
   if (definition.score_field) names.push_back(*definition.score_field);
   return names;
 }

@@ -8,6 +8,7 @@
 #include "server/search/phonetic.h"
 #include "server/search/query.h"
 #include "server/search/query_text.h"
+#include "server/search/query_weights.h"
 #include "server/search/syntax.h"
 #include "server/search/value_clauses.h"
 
@@ -37,6 +38,7 @@ class QueryParser {
     std::vector<Clause> required;
     text_.start(text);
     required.push_back(parse_expression(everywhere).value_or(Clause()));
+    place_weights(required[0]);
     if (text_.accept("=>")) parse_nearest();
     expect_end();
     for (const std::string& filter : options_.filters) {
@@ -273,9 +275,10 @@ class QueryParser {
     if (text_.accept(":")) {
       charge_steps(clauses_, 1);  // the field name and its operand count as one clause
       text_.skip_spaces();
-      if (text_.peek() != '{' && text_.peek() != '[') return parse_after(':', scope);
-      Parsed clause = parse_operand(scope);
-      return scope.fields.empty() ? std::nullopt : std::move(clause);
+      const bool is_text = text_.peek() != '{' && text_.peek() != '[';
+      Parsed clause = is_text ? parse_after(':', scope) : parse_operand(scope);
+      if (clause) clause->names_field = true;
+      return scope.fields.empty() && !is_text ? std::nullopt : std::move(clause);
     }
     if (std::string_view("=!<>").find(text_.peek()) == std::string_view::npos) text_.fail_syntax();
     const std::optional<std::size_t> field = only_field(scope, FieldKind::kNumeric);

@@ -33,9 +33,9 @@ TEST(Replies, LoadJson) {
   EXPECT_EQ(rig.keys("\"red fox\""), "");
   EXPECT_EQ(rig.search("@n>9"), R"([1 b [$ {"n":1800000000000000001,"on":null}]])");
   EXPECT_EQ(rig.search("*", "RETURN 8 tags on n $.o $.o.k AS k none"),
-            R"([2 b [n 1800000000000000000] a [tags x,y on 1 n [7,3] $.o {"k":"\"v"} k "v]])");
+            R"([2 b [n 1800000000000000001] a [tags x,y on 1 n [7,3] $.o {"k":"\"v"} k "v]])");
   EXPECT_EQ(rig.search("@n<9", "RETURN 1 tags DIALECT 3"), R"([1 a [tags ["x,y","Z"]]])");
-  EXPECT_THAT(rig.search("@n>9", "SORTBY n"), HasSubstr("[n 1800000000000000000 $ {"));
+  EXPECT_THAT(rig.search("@n>9", "SORTBY n"), HasSubstr("[n 1800000000000000001 $ {"));
   EXPECT_THAT(rig.search("*", "RETURN 1 $["), HasSubstr("Invalid JSONPath"));
 }
 
