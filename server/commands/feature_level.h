@@ -45,7 +45,8 @@ enum FeatureLevel : std::uint8_t {
   // have skipped keys. FT.CREATE does not store that option if there is nothing to skip.
   // An index that gets its first HNSW field is marked as having graphs.
   // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail. JSON.MSET and JSON.GET with many
-  // paths are charged other steps and working memory. requirepass is logged and stored as a hash
+  // paths are charged other steps and working memory. JSON.DEL deletes a key whose root it empties, and JSON.GET and
+  // JSON.SET have the option FORMAT. requirepass is logged and stored as a hash
   // (replica/state/password_hash.h). A skipped command stays on record for as long as it is refused. Members tell each
   // other of reads that crash nodes.
   // With shards (docs/internals/shards.md): participants vote, and may keep a CLIENT ONCE id and its reply. Borrowed

@@ -430,6 +430,7 @@ class QueryParser {
   Clause parse_fuzzy(const Scope& scope) {
     std::size_t distance = 0;
     for (; distance < 3 && text_.peek() == '%'; ++distance) text_.take(1);
+    text_.skip_spaces();
     std::string word = take_folded_word();
     if (word.size() > Pattern::kBytesMax) text_.fail(over_limit("a fuzzy word", Pattern::kBytesMax, "bytes"));
     text_.expect(std::string(distance, '%'));

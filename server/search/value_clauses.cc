@@ -155,6 +155,7 @@ Clause parse_circle(QueryText& text, std::size_t position) {
   clause.circle.center.latitude = text.take_number();
   text.accept(",");
   const double radius = text.take_number();
+  text.accept(",");
   const std::string_view name = text.take_argument();
   const auto unit = std::ranges::find_if(kUnits, [&](const auto& each) { return is_word(name, each.first); });
   if (unit == kUnits.end()) text.fail(invalid_input("Invalid GeoFilter unit " + quoted_excerpt(name)));

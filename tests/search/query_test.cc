@@ -106,6 +106,7 @@ TEST_F(QueryTest, MatchesTagsNumbersAndPoints) {
                {"@n>=1", "a b"},
                {"@n != 1", "b c d"},
                {"@p:[13.41 52.5 1 km]", "a"},
+               {"@p:[13.41,52.5,1,km] % helo %", "a"},
                {"@p:[13.41 52.5 600 m]", ""},
                {"@p:[-179.99 0 2 mi]", "b"},
                {"@p:[0 0 30000 km]", "a b"}});

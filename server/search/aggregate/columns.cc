@@ -22,6 +22,7 @@ void Columns::add_distances(const Query& query) {
 }
 
 void Columns::load(std::string_view identifier, std::string_view name) {
+  if (has(name)) return;  // as in Redis, the first property of a name counts
   const auto known = positions_.find(identifier);
   const Property earlier = known == positions_.end() ? Property() : properties_[known->second];
   if (earlier.kind == Source::Kind::kScore || earlier.kind == Source::Kind::kDistance) {

@@ -39,6 +39,7 @@ TEST_P(Shop, Load) {
       {"@color:{blue} LOAD 1 name", "[0]"},
       {"* LOAD 2 @__key in", "[5 [__key a] [__key b in x, y] [__key c in y] [__key d] [__key e]]"},
       {"cherry load 4 @price as cost name", "[1 [cost 8 name Cherry]]"},
+      {"cherry LOAD 6 price AS x name AS x", "[1 [x 8]]"},
       {"egg LOAD *", "[1 [name Egg]]"},
       {"egg APPLY upper(@name) AS name APPLY exists(@in) LOAD *", "[1 [name EGG exists(@in) 0]]"},
       {"cherry APPLY @name AS copy", "[1 [name cherry copy cherry]]"},
