@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdint>
 #include <limits>
 #include <string>
 
@@ -52,14 +53,16 @@ bool charge_value(const Value& value, Budget& budget) {
   return budget.charge_row(1, 2 * (value.memory() - sizeof(Value)));
 }
 
+constexpr std::size_t kNoOperand = SIZE_MAX;
+
 // Returns the first missing operand that the function needs. `&&`, `||` and `case` do not need all of theirs.
-std::optional<std::size_t> find_needed_missing(std::string_view name, Operands operands) {
+std::size_t find_needed_missing(std::string_view name, Operands operands) {
   const auto first = static_cast<std::size_t>(std::ranges::find_if(operands, &Value::is_missing) - operands.begin());
-  if (first == operands.size()) return std::nullopt;
-  if (first > 0 && name == (is_true(operands[0]) ? "||" : "&&")) return std::nullopt;
+  if (first == operands.size()) return kNoOperand;
+  if (first > 0 && name == (is_true(operands[0]) ? "||" : "&&")) return kNoOperand;
   if (first == 0 || name != "case") return first;
   const std::size_t chosen = is_true(operands[0]) ? 1 : 2;
-  return operands[chosen].is_missing() ? std::optional(chosen) : std::nullopt;
+  return operands[chosen].is_missing() ? chosen : kNoOperand;
 }
 
 }  // namespace
@@ -261,18 +264,18 @@ Value Expression::run(const Row& row, Budget& budget, bool for_key, const Instru
       const std::size_t first = stack.size() - call->operands;
       const std::span<Value> operands = std::span(stack).subspan(first);
       const std::string_view name = call->function->name;
-      std::optional<std::size_t> missing = failures.empty() ? std::nullopt : find_needed_missing(name, operands);
-      const auto is_absent = [&] { return missing && failures[first + *missing].second; };
+      std::size_t missing = failures.empty() ? kNoOperand : find_needed_missing(name, operands);
+      const auto is_absent = [&] { return missing != kNoOperand && failures[first + missing].second; };
       while (for_key && is_absent() && (name == "&&" || name == "||")) {
-        operands[*missing] = Value(0.0);
+        operands[missing] = Value(0.0);
         missing = find_needed_missing(name, operands);
       }
-      if (!missing) {
+      if (missing == kNoOperand) {
         result = call->function->call(operands, budget);
       } else if (is_absent() && (name == "exists" || (for_key && is_comparison(name)))) {
         result = Value(0.0);
       } else {
-        failure.first = failures[first + *missing].first;
+        failure.first = failures[first + missing].first;
       }
       stack.resize(first);
     }
