@@ -8,7 +8,6 @@
 #include "server/search/syntax.h"
 
 namespace redraft::search {
-namespace {
 
 // Slots whose documents are still to be listed. Any number of documents can share one vector.
 class NearSlots {
@@ -46,6 +45,8 @@ class NearSlots {
   std::vector<VectorSlot> slots_;
   DocumentId from_ = 0;  // among the owners of the last slot
 };
+
+namespace {
 
 class VectorSource final : public CandidateSource {
  public:

@@ -116,7 +116,7 @@ class StepBuilder {
       if (std::ranges::count(sort.columns, *slot, &Sort::By::slot) == 0) sort.columns.push_back({*slot, !descending});
     }
     if (clause.is_sorted) steps_.emplace_back(std::move(sort));
-    steps_.emplace_back(Limit{clause.offset, clause.offset + clause.count.value_or(kSortedRowsDefault)});
+    steps_.emplace_back(Limit{clause.offset, clause.offset + clause.count.value_or(kSortedRowsDefault), !clause.count});
     return Done{};
   }
 
@@ -190,7 +190,8 @@ void add_count(std::vector<Step>& steps) {
   steps.emplace(std::find_if(after_groups, steps.end(), is_step<Limit>), Count{});
 }
 
-// Gives the scan the steps at the start that need no other shard's rows.
+// Gives the scan the steps at the start that need no other shard's rows. With WITHCOUNT, the scan sends at least the
+// rows that release 0.3.0 expects, which has neither an early stop nor a default limit.
 void divide(std::vector<Step> steps, bool with_count, Plan& plan) {
   add_count(steps);
   auto rest = steps.begin();
@@ -206,7 +207,7 @@ void divide(std::vector<Step> steps, bool with_count, Plan& plan) {
     if (page != nullptr && !is_sorted && !with_count && page->begin < page->end) {
       plan.stops_after = page->end;
       plan.merge_steps.emplace_back(Limit{0, page->end});  // so that the total does not depend on the number of shards
-    } else if (page != nullptr && page->end <= kRowsNeededMax) {
+    } else if (page != nullptr && page->end <= kRowsNeededMax && !(with_count && page->is_default)) {
       plan.rows_needed = page->end;
       rest = limit;  // without a Count, the total is the sum of the shards' counts
     }

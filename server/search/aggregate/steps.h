@@ -50,6 +50,7 @@ struct Sort {
 struct Limit {
   std::uint64_t begin = 0;
   std::uint64_t end = 0;
+  bool is_default = false;  // the command gives no count
 };
 
 // Produces one row for each group, in ascending order of the properties: the properties, and then the reducers'

@@ -110,3 +110,27 @@ class ShardedUpgrade(unittest.TestCase):
             self.upgrade(node)
         wait_for(lambda: min(self.levels()) > OLD_LEVEL, "new level of all shards")
         self.check_data()
+
+
+class MixedSearches(unittest.TestCase):
+    def test_shards_of_both_releases_answer_together(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
+        cluster = self.enterContext(Movable(2, 1, server=unpack_server(RELEASE, directory)))
+        old, new = cluster.nodes
+        ask(old, "FT.CREATE", "idx", "SCHEMA", "n", "NUMERIC", "t", "TEXT")
+        for number in range(60):
+            cluster.call("HSET", f"doc:{number}", "n", number, "t", "running")
+        self.assertEqual(new.stop(), 0)
+        new.command = [str(SERVER), *new.command[1:]]
+        new.start()
+        new.wait_ready(60)
+        connection = self.enterContext(new.connect())
+        wait_for(lambda: not connection.call("FT.SEARCH", "idx", "*").is_error, "searches", 60)
+        aggregate = ("FT.AGGREGATE", "idx", "runs", "LOAD", 1, "@n")
+        for node, default_limit in (old, 60), (new, 10):
+            self.assertEqual(ask(node, "FT.SEARCH", "idx", "runs", "LIMIT", 0, 3)[0], 60)
+            total, *rows = ask(node, *aggregate, "SORTBY", 2, "@n", "ASC")
+            self.assertEqual((total, [int(row[1]) for row in rows]), (60, list(range(default_limit))))
+            total, *rows = ask(node, *aggregate, "LIMIT", 0, 3)
+            self.assertEqual((total, [int(row[1]) for row in rows]), (60, [0, 1, 10]))
+        self.assertIn(b"feature level 4", connection.call(*"FT.CREATE i SCHEMA t TEXT PHONETIC dm:en".split()).value)

@@ -86,8 +86,10 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, cons
   return true;
 }
 
-Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments arguments) {
+Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments command) {
   const commands::CommandId id = read.id.command;
+  std::vector<std::string_view> arguments(command.begin(), command.end());
+  if (state_.store()->shards().several) keep_older_plan(calls_->network(), arguments);
   Result<commands::PreparedSearch> search =
       commands::prepare_search(*state_.store(), indexes(), id, arguments, scans_.bytes_max());
   if (!search) return search.error();

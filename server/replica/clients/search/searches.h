@@ -70,7 +70,7 @@ class Searches {
 
   [[nodiscard]] bool answer(Session& session, Pending& head, Arguments arguments, const PoisonReads::SlicedRead& read,
                             std::uint64_t& work_ns);
-  [[nodiscard]] Status begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments arguments);
+  [[nodiscard]] Status begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments command);
   [[nodiscard]] SearchScans::Merged receiver(SessionId session);
   void gather(SessionId session, Running& running);
   void stop_work(Running& running);

@@ -1,8 +1,10 @@
 #include "server/replica/shards/services/remote_scans.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/crc32c.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/state/shard_steps.h"
 #include "server/search/registry.h"
 
@@ -25,6 +27,11 @@ std::string scan_status(ScanResponse::Kind kind) {
 std::uint64_t definition_digest(const store::Store& store, std::string_view name) {
   const std::optional<std::string_view> stored = search::stored_definition(store, name);
   return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(search::without_graph_mark(*stored)) : 0;
+}
+
+bool has_older_shard(const ShardNetwork& network) {
+  const auto is_older = [&network](ShardId shard) { return network.level_of(shard) < commands::kFourthLevel; };
+  return std::ranges::any_of(network.shards(), is_older);
 }
 
 RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans) : calls_(calls), local_(scans) {
@@ -59,6 +66,7 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
   const bool is_new = found == scans_.end() || found->second.number < request.scan;
   if (is_new && request.offset == 0 && request.arguments.size() >= 2) {
     if (found != scans_.end()) drop(found);
+    keep_older_plan(calls_.network(), request.arguments);
     Scan scan{.number = request.scan,
               .definition = request.definition,
               .command = std::move(request.arguments),

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/commands/feature_level.h"
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/transient_memory.h"
 #include "server/replica/shards/commit/whole_shards.h"
+#include "server/replica/shards/services/remote_scans.h"
 #include "server/search/search_request.h"
 #include "server/search/statistics.h"
 
@@ -38,10 +38,7 @@ ShardScans::ShardScans(ShardCalls& calls, std::string id, std::span<const std::s
     : calls_(calls),
       bytes_max_(bytes_max),
       request_{.search = std::move(id), .definition = definition, .arguments = {arguments.begin(), arguments.end()}} {
-  const auto is_current = [this](ShardId shard) { return calls_.network().level_of(shard) >= commands::kFourthLevel; };
-  if (uses_statistics && std::ranges::all_of(calls_.network().shards(), is_current)) {
-    request_.statistics = commands::kGatherStatistics;
-  }
+  if (uses_statistics && !has_older_shard(calls_.network())) request_.statistics = commands::kGatherStatistics;
   begin_attempt(0);
 }
 
