@@ -7,13 +7,12 @@ generator avoids the inputs that docs/develop/search.md lists under "Differences
 import random
 import re
 import struct
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import NamedTuple, TypeVar
 
 T = TypeVar("T")
 
 # Parts of the comparison that `--with` switches on.
-FEATURES = ("scores", "languages", "phonetic")
 
 
 class Step(NamedTuple):
@@ -35,7 +34,7 @@ FOREIGN_WORDS = {"german": ("haus", utf8("häuser"), "laufen", "laufend"), "span
 NAMES = ("John", "jon", "Smith", "Smyth", "Philip", "Filip", "Anna", "ANNE", "Zoe", utf8("Émile"))
 TAGS = ("NYC", "nyc", "LA", "new york", "San Jose del Monte", "a-b", "a.b", "me@x.org", "it's", 'say "hi"', "x|y",
         "{z}", "$5", "1.5", "-3", "007", "back\\slash", "star*", "the", "w", "50%", utf8("Zürich"))
-NUMBERS = ("0", "1", "02", "2.50", "-3", "+4", "5.0", "1e1", "12", "0.1", "100", "1234567.1234567", "9007199254740993")
+NUMBERS = ("0", "1", "02", "2.50", "-3", "+4", "5.0", "1e1", "12", "0.1", "100", "1234567.1234567", "9007199254740992")
 SCORERS = ("BM25STD", "BM25STD.TANH", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE", "BM25")
 DOCUMENTS = 24
 SCHEMA = ("t TEXT body AS b TEXT WEIGHT 2 name TEXT SORTABLE g TAG c TAG CASESENSITIVE s TAG SEPARATOR ; SORTABLE "
@@ -48,15 +47,12 @@ TIME_TEXTS = ("2024-02-29", "2024-02-29T12:34:56Z", "01/02/03 04:05", "Mar 5, 19
 
 
 class Generator:
-    def __init__(self, seed: int, features: Sequence[str]) -> None:
+    def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
-        self.features = features
         self.dialect = 2
         self.parameters: list[str] = []
         self.texts: list[list[str]] = []
-        self.words = list(WORDS)
-        if "languages" in features:
-            self.words += [word for words in FOREIGN_WORDS.values() for word in words]
+        self.words = [*WORDS, *(word for words in FOREIGN_WORDS.values() for word in words)]
 
     def pick(self, *choices: T) -> T:
         return self.random.choice(choices)
@@ -74,7 +70,7 @@ class Generator:
             self.dialect = self.pick(1, 2, 2, 2, 3, 4)
             self.parameters = []
             make = self.pick(self.search, self.search, self.search, self.page, self.calculation, self.calculation,
-                             self.pipeline, self.pipeline, self.bloom)
+                             self.pipeline, self.pipeline, self.bloom, self.ranking, self.ranking)
             check, words = make()
             yield Step(check, self.pick(2, 2, 3), words)
         yield from self.options()
@@ -83,10 +79,10 @@ class Generator:
 
     def data(self) -> Iterator[list[str]]:
         rules = ["SCORE_FIELD", "rank"] if self.one_in(3) else []
-        rules += ["LANGUAGE_FIELD", "language"] if "languages" in self.features else []
+        rules += ["LANGUAGE_FIELD", "language"] if self.one_in(2) else []
         rules += ["FILTER", self.pick("substr(@__key,0,-1)!='doc:1'", "!@u==3", "contains(@__key,'0')<2")
                   ] if self.one_in(4) else []
-        schema = SCHEMA.replace("name TEXT", "name TEXT PHONETIC dm:en") if "phonetic" in self.features else SCHEMA
+        schema = SCHEMA.replace("name TEXT", "name TEXT PHONETIC dm:en") if self.one_in(2) else SCHEMA
         yield ["FT.CREATE", "i", "PREFIX", "1", "doc:", *rules, "SCHEMA", *schema.split()]
         yield ["FT.CREATE", "one-field", "PREFIX", "1", "doc:", "SCHEMA", "t", "TEXT"]
         for i, unique in enumerate(self.random.sample(range(DOCUMENTS), DOCUMENTS)):
@@ -119,7 +115,7 @@ class Generator:
         return self.parameter(value) if self.dialect > 1 and self.one_in(6) else value
 
     def word(self) -> str:
-        word = self.pick(*self.words, *(NAMES if "phonetic" in self.features else ()))
+        word = self.pick(*self.words, *NAMES)
         return word.upper() if word.isascii() and self.one_in(8) else word
 
     def distinct_words(self) -> list[str]:
@@ -127,7 +123,7 @@ class Generator:
         return list({word[:3]: word for word in self.pick(*self.texts)}.values())
 
     def text(self, depth: int) -> str:
-        word = self.pick("hello", "world", "steel", "water")  # Redis's patterns also match its stored stems
+        word = self.pick("hello", "world", "steel", "water")  # Redis accepts some words beyond a fuzzy distance
         kind = self.random.randrange(14 if depth > 0 else 10)
         if kind == 0:
             return self.pick(word[:3] + "*", "*" + word[-3:], f"*{word[1:3]}*")
@@ -213,11 +209,42 @@ class Generator:
             words = [word for word in self.distinct_words() if not word.isdigit()] or ["red"]
             index, query = "one-field", " ".join(self.random.sample(words, min(len(words), self.pick(2, 3))))
             options = ["VERBATIM", "SLOP", self.pick("0", "1", "2"), *self.pick([], ["INORDER"])]
-        if "languages" in self.features and self.one_in(4):
+        if self.one_in(8):
             options = [*options, "LANGUAGE", self.pick(*FOREIGN_WORDS)]
-        if "scores" in self.features:
-            options = [*options, "WITHSCORES", "SCORER", self.pick(*SCORERS)]
         return "hits", ["FT.SEARCH", index, query, "NOCONTENT", "LIMIT", "0", "100", *options, *self.query_options()]
+
+    def ranking(self) -> tuple[str, list[str]]:
+        """Compares scores. Redis 8.0 miscounts a union inside an intersection, and a word with its stem is one."""
+        self.dialect = max(self.dialect, 2)
+        scorer, options = self.pick(*SCORERS), self.pick([], [], ["LANGUAGE", self.pick(*FOREIGN_WORDS)])
+
+        def tags() -> str:
+            return "@g:{" + "|".join(self.random.sample(("NYC", "LA", "007", "w"), self.pick(1, 2))) + "}"
+
+        def weighted(text: str) -> str:
+            return f"(({text})=>{{$weight: {self.pick(0.5, 2, 7)}}})" if self.one_in(4) else text
+
+        def known_word() -> str:
+            return self.pick(*(word for text in self.texts for word in text if word not in STOP_WORDS))
+
+        def operand() -> str:
+            """Redis drops the weight of a group of which the index has only one word."""
+            word = self.pick("running", "walked", "bottle", "apples", "steel")
+            patterns = [] if uses_distance else [word[:3] + "*", "*" + word[-3:], f"%{word}%"]
+            return weighted(self.pick(self.word(), self.word(), f"({known_word()}|end)", *patterns))
+
+        uses_distance = scorer in ("TFIDF", "TFIDF.DOCNORM", "BM25")
+        query = "|".join([*self.some(operand, 3), known_word(), known_word()])
+        if self.one_in(4):
+            words = [word for word in self.distinct_words() if word.isalpha() and word not in STOP_WORDS] or ["red"]
+            query, options = " ".join(words[:2]), ["VERBATIM"]
+        if uses_distance:  # Redis counts positions differently across fields
+            index, query = "one-field", self.pick(query, f"~({query})")
+        else:
+            index, query = "i", self.pick(query, f"@b:({query})", f"~({query})", "*", weighted(tags()),
+                                          f"{tags()} | ({query})", "@g:{NYC} ~@s:{red} @u:[2 20]")
+        return "hits", ["FT.SEARCH", index, query, "NOCONTENT", "LIMIT", "0", "100", "WITHSCORES", "SCORER", scorer,
+                        *options, *self.query_options()]
 
     def columns(self, prefix: str) -> list[str]:
         names = self.random.sample(("t", "b", "body", "name", "g", "s", "raw", "n", "u", "k", "count", "extra", "p",

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares redraft with a Redis that has the search and Bloom modules, and records that Redis's answers.
 
-    modules.py --redis PATH --module PATH --module PATH [--first N] [--seeds N] [--with FEATURE ...] [--record]
+    modules.py --redis PATH --module PATH --module PATH [--first N] [--seeds N] [--record]
 
 test_modules.py replays the recording, so it needs no modules.
 """
@@ -20,7 +20,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from cluster import Cluster, RedisServer  # noqa: E402
-from module_grammar import FEATURES, Generator, Step  # noqa: E402
+from module_grammar import Generator, Step  # noqa: E402
 from resp import Connection, Reply  # noqa: E402
 
 RECORDING = Path(__file__).with_name("modules.jsonl.gz")
@@ -162,7 +162,6 @@ def main() -> int:
     parser.add_argument("--module", required=True, type=Path, action="append", help="a module for it to load")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--seeds", type=int, default=8)
-    parser.add_argument("--with", dest="features", nargs="+", choices=FEATURES, default=[])
     parser.add_argument("--record", action="store_true", help=f"rewrite {RECORDING.name} if nothing differs")
     options = parser.parse_args()
     # With its default policy, Redis returns the rows before an error in an expression as if they were all.
@@ -174,7 +173,7 @@ def main() -> int:
             contextlib.closing(Server(real.port)) as redis, \
             contextlib.closing(Server(cluster.wait_leader().port)) as ours:
         for seed in range(options.first, options.first + options.seeds):
-            answers = list(answers_of(redis, Generator(seed, options.features).steps(STEPS_PER_SEED)))
+            answers = list(answers_of(redis, Generator(seed).steps(STEPS_PER_SEED)))
             lines += [json.dumps(pair, separators=(",", ":")) + "\n" for pair in answers]
             for difference in differences(ours, answers):
                 count += 1

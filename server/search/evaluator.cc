@@ -131,7 +131,7 @@ std::optional<double> Evaluator::evaluate_and(const Clause& clause, Positions* p
     if (!score || !spend(own.size() * kWorkPerPosition)) return std::nullopt;
     sum += *score;
     if (!std::ranges::is_sorted(own)) std::ranges::sort(own);
-    if (is_parted) parts_.push_back({own, clause.in_order ? 0 : estimate_matches(child)});
+    if (is_parted) add_part(child, own, clause.in_order);
     if (!own.empty()) lists.push_back(std::move(own));
   }
   if (lists.size() > 1 && (clause.slop || clause.in_order)) {
@@ -333,6 +333,13 @@ bool Evaluator::are_close_in_order(const std::vector<Positions>& lists, std::siz
     if (last - first < slop + lists.size()) return true;
   }
   return false;
+}
+
+// The words of an optional operand count for the distance, although SLOP ignores them.
+void Evaluator::add_part(const Clause& operand, Positions positions, bool keeps_order) {
+  if (operand.kind == Clause::Kind::kOptional && evaluate(operand.children[0], &positions))
+    std::ranges::sort(positions);
+  parts_.push_back({std::move(positions), keeps_order ? 0 : estimate_matches(operand)});
 }
 
 double Evaluator::estimate_matches(const Clause& clause) const {

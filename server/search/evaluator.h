@@ -87,6 +87,7 @@ class Evaluator {
   bool are_close(const std::vector<Positions>& lists, std::size_t slop);
   bool are_close_in_order(const std::vector<Positions>& lists, std::size_t slop);
   [[nodiscard]] double score_of(const Clause& clause, const Term& term, double frequency);
+  void add_part(const Clause& operand, Positions positions, bool keeps_order);
   [[nodiscard]] double estimate_matches(const Clause& clause) const;
   [[nodiscard]] double distance_of_parts();
 

@@ -72,6 +72,8 @@ void move_folded(Character character, std::string_view& from, std::string& to) {
 
 bool matches_wildcard(std::string_view pattern, std::string_view word, std::size_t& work, std::size_t work_max) {
   constexpr std::size_t kNoStar = std::string_view::npos;
+  const bool ends_with_literal = !pattern.empty() && pattern.back() != '*' && pattern.back() != '?';
+  if (ends_with_literal && !word.ends_with(pattern.back())) return false;
   std::size_t in_pattern = 0;
   std::size_t in_word = 0;
   std::size_t after_star = kNoStar;
