@@ -13,7 +13,7 @@ class SearchSlices : public ::testing::Test {
   // The query has to look at every document for each of its alternatives.
   const std::string long_search_ = [] {
     std::string query = "-@n:[0 0]";
-    for (int i = 1; i < 20; ++i) query += " -@n:[" + std::to_string(i) + " " + std::to_string(i) + "]";
+    for (int i = 1; i < 80; ++i) query += " -@n:[" + std::to_string(i) + " " + std::to_string(i) + "]";
     return request({"FT.SEARCH", "i", query, "LIMIT", "0", "0", "DIALECT", "2"});
   }();
 
