@@ -52,7 +52,7 @@ struct Clause {
   std::string sound;
   std::shared_ptr<const std::vector<std::size_t>> text_fields;  // sorted
   std::shared_ptr<const std::vector<std::size_t>> stem_fields;  // the part of them in which the stem matches
-  std::size_t word_number = 0;  // counts the kText clauses of a query from 0
+  std::size_t word_number = 0;                                  // counts the kText clauses of a query from 0
 
   // kTags and kKeys: sorted and distinct. kTags may have `patterns` as well.
   std::vector<std::string> values;

@@ -40,7 +40,7 @@ class FieldIndexes {
     NumberTree numbers;  // also for points
     std::unique_ptr<VectorStore> vectors;
     std::unique_ptr<Graph> graph;  // if it exists, `vectors` changes only through it
-    Postings missing;  // with INDEXMISSING
+    Postings missing;              // with INDEXMISSING
   };
 
   // All arguments must outlive this object. The seed may change only while there are no documents.

@@ -49,7 +49,7 @@ class KeyRules {
 
   std::optional<aggregate::Expression> filter_;
   std::optional<aggregate::Expression> legacy_filter_;  // the same text in the legacy grammar
-  std::vector<Property> properties_;  // in the order of the filter's slots
+  std::vector<Property> properties_;                    // in the order of the filter's slots
   std::optional<Loader> score_loader_;
   std::optional<Loader> language_loader_;
   double default_score_ = 1;

@@ -54,7 +54,7 @@ bool TermWalk::read_matches(const Pattern& pattern, std::vector<Found>& found, s
   std::size_t work = 0;
   std::string next_possible;
   while (work < 4096 && has_more()) {
-    const std::size_t work_max = (work += 16) + kWorkForTerm;
+    const std::size_t work_max = (work += 48) + kWorkForTerm;  // most terms are not in the cache
     next_possible.clear();
     if (pattern.kind != Pattern::Kind::kFuzzy) at.prefetch();
     const bool matches = pattern.matches((*at)->text(), work, work_max, &next_possible);

@@ -34,6 +34,7 @@ class GraphQueries : public ::testing::Test {
   // The points form 8 clusters, and the field `n` is the cluster's number times 100 plus a random number.
   std::vector<float> point(int cluster) {
     std::vector<float> numbers;
+    numbers.reserve(3);
     for (int i = 0; i < 3; ++i) numbers.push_back(static_cast<float>((cluster >> i & 1) * 3000 + random_.below(1000)));
     return numbers;
   }
@@ -46,7 +47,7 @@ class GraphQueries : public ::testing::Test {
     std::string text = R"({"n":)" + n + R"(,"v":[)";
     for (int i = 0; i < 8; ++i) {
       text += "[" + std::to_string(first[0]) + "," + std::to_string(first[1]) + "," +
-              std::to_string(first[2] + static_cast<float>(i / 2)) + "],";
+              std::to_string(first[2] + static_cast<float>(i >> 1)) + "],";
     }
     text.back() = ']';
     rig_->set_json(key, text + "}");

@@ -63,15 +63,17 @@ Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes
       parse_scan(id, view->index->definition(), resolved_search(store, id, *name, arguments, storage));
   if (!request) return request.error();
   (*request)->limit_memory({bytes_max, kOverTransientMax});
-  search::Query* const query = (*request)->scored_query();
+  std::unique_ptr<search::Request> parsed = *std::move(request);
+  search::Query* const query = parsed->scored_query();
   if (statistics == kGatherStatistics) {
-    *request = search::request_statistics(*std::move(request));
-  } else if (query != nullptr && !statistics.empty()) {
+    return PreparedSearch{*std::move(name), view->definition_id, search::request_statistics(std::move(parsed))};
+  }
+  if (query != nullptr && !statistics.empty()) {
     auto decoded = std::make_shared<search::Statistics>();
     if (!decoded->add(statistics)) return search::malformed_partial_result();
     query->statistics = std::move(decoded);
   }
-  return PreparedSearch{*std::move(name), view->definition_id, *std::move(request),
+  return PreparedSearch{*std::move(name), view->definition_id, std::move(parsed),
                         query != nullptr && query->uses_statistics()};
 }
 

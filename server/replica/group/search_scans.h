@@ -127,9 +127,9 @@ class SearchScans {
   Id last_id_ = 0;
   Id last_advanced_ = 0;  // the jobs take turns
   std::size_t admitted_ = 0;
-  const Job* only_long_job_ = nullptr;  // set while the merges exceed kMergeBytesMax
+  const Job* only_long_job_ = nullptr;           // set while the merges exceed kMergeBytesMax
   std::optional<std::uint64_t> interrupted_us_;  // when the previous turn ran out of time
-  std::optional<Slice> first_slices_;   // the time for the searches that begin in this event loop iteration
+  std::optional<Slice> first_slices_;            // the time for the searches that begin in this event loop iteration
 };
 
 }  // namespace redraft::replica

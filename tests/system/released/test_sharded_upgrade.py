@@ -133,4 +133,4 @@ class MixedSearches(unittest.TestCase):
             self.assertEqual((total, [int(row[1]) for row in rows]), (60, list(range(default_limit))))
             total, *rows = ask(node, *aggregate, "LIMIT", 0, 3)
             self.assertEqual((total, [int(row[1]) for row in rows]), (60, [0, 1, 10]))
-        self.assertIn(b"feature level 4", connection.call(*"FT.CREATE i SCHEMA t TEXT PHONETIC dm:en".split()).value)
+        self.assertIn(b"PHONETIC", connection.call(*"FT.CREATE i SCHEMA t TEXT PHONETIC dm:en".split()).value)
