@@ -13,8 +13,9 @@
 namespace redraft::search {
 namespace {
 
-// For the further terms of a query, each shard estimates the cluster's figure from its own.
-constexpr std::size_t kGatheredTermsMax = 4096;
+// The figures of all shards are added in one turn of the event loop. For the further terms of a query, each shard
+// estimates the cluster's figure from its own.
+constexpr std::size_t kGatheredTermsMax = 1024;
 
 class StatisticsScan final : public Scan {
  public:

@@ -84,7 +84,7 @@ class SearchWords {
     add({"i0", "i1"});
     add(is_json ? "ON JSON" : "ON HASH");
     maybe({"PREFIX 2 j h", "PREFIX 1 {t}"});
-    maybe({"FILTER @c>0", "FILTER exists(@b)||@a!='a'", "SCORE_FIELD c"});
+    maybe({"FILTER @c>0", "FILTER exists(@b)||@a!='a'", "SCORE_FIELD c", "LANGUAGE_FIELD a"});
     maybe({"LANGUAGE english", "LANGUAGE german", "SCORE 0.5", "SKIPINITIALSCAN", "STOPWORDS 0", "STOPWORDS 1 b"});
     add("SCHEMA");
     const auto add_field = [&](const char* path, const char* name, std::initializer_list<const char*> types) {
@@ -92,7 +92,8 @@ class SearchWords {
       add(name);
       add(types);
     };
-    add_field("$.a", "a", {"TEXT", "TEXT WEIGHT 2 NOSTEM", "TEXT SORTABLE UNF", "TEXT INDEXEMPTY"});
+    add_field("$.a", "a",
+              {"TEXT", "TEXT WEIGHT 2 NOSTEM", "TEXT SORTABLE UNF", "TEXT INDEXEMPTY", "TEXT PHONETIC dm:en"});
     add_field(choices_.pick({"$.b", "$.b[*]", "$..b"}), "b",
               {"TAG INDEXMISSING", "TAG SEPARATOR ; CASESENSITIVE", "TAG INDEXEMPTY INDEXMISSING SORTABLE"});
     add_field("$.c", "c", {"NUMERIC", "NUMERIC", "NUMERIC SORTABLE", "NUMERIC SORTABLE NOINDEX"});
@@ -120,7 +121,7 @@ class SearchWords {
   void add_search() {
     add_query();
     maybe({"NOCONTENT", "RETURN 1 %F", "RETURN 4 $ %F AS x", "RETURN 0"});
-    maybe({"WITHSCORES", "WITHSCORES SCORER TFIDF", "WITHSCORES SCORER BM25STD", "VERBATIM", "SLOP 1 INORDER"});
+    maybe({"WITHSCORES", "WITHSCORES SCORER TFIDF", "WITHSCORES SCORER BM25", "VERBATIM", "SLOP 1 INORDER"});
     maybe({"INKEYS 2 j0 h0", "INFIELDS 1 a", "FILTER c 0 2", "TIMEOUT 0"});
     maybe({"SORTBY %F", "SORTBY %F ASC", "SORTBY %F DESC"});
     maybe({"LIMIT 0 0", "LIMIT 1 1", "LIMIT 0 100"});
