@@ -75,7 +75,7 @@ class Memory(unittest.TestCase):
                 wait_for(lambda: condition(int(raft_info(node)[field])), f"{what} on port {node.port}", 10)
         clients, element = [self.enterContext(Connection(home.proxy_port)) for _ in range(3)], b"x" * 500_000
         for client in clients:
-            for key in keys:
+            for key in keys * 2:  # a client begins a new session when its proxy learns of the other shard
                 client.ask("RPUSH", key, element)
                 self.assertEqual(client.ask("LPOP", key), element)
         wait_on_all_nodes("raft_proxy_sessions", lambda count: count == len(clients), "session for each client")
