@@ -197,6 +197,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] const ReadRounds& reads() const { return reads_; }
   // Returns the leader's clock if this node is the leader, and otherwise the clock of the newest applied entry.
   [[nodiscard]] std::uint64_t clock_ms() { return leading() ? clock_.read_ms(now_) : state_.store()->clock_ms(); }
+  // Returns the time since the beginning of this event loop iteration, at which `clock_ms` was read.
+  [[nodiscard]] std::uint64_t turn_age_ms() const {
+    return (std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us) / 1000;
+  }
   [[nodiscard]] std::uint64_t next_seed() { return random_.next(); }
 
   // Makes the replicated settings in the state take effect on this node.

@@ -75,7 +75,9 @@ std::optional<ShardStep> StepChannel::open(ShardId from, std::string_view messag
   std::optional<ShardStep> step = sent ? store::decode<ShardStep>(sent->step) : std::nullopt;
   if (!step || sent->term == 0) return step;
   progress_[from] = sent->progress;
-  const auto offset_ms = static_cast<std::int64_t>(group_.clock_ms()) - static_cast<std::int64_t>(sent->clock_ms);
+  // The message may have been sent after this iteration began.
+  const std::uint64_t arrival_ms = group_.clock_ms() + group_.turn_age_ms();
+  const auto offset_ms = static_cast<std::int64_t>(arrival_ms) - static_cast<std::int64_t>(sent->clock_ms);
   step->clock_lead_ms = note_offset(from, sent->term, offset_ms);
   if (step->type == ShardStep::Type::kImport && step->wait) return step;
   // The first shift keeps the remaining TTL, and the second keeps the expiry time as a wall-clock time.
