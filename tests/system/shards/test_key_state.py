@@ -68,18 +68,6 @@ class KeyState(unittest.TestCase):
         tokens.append(token_of("SET", self.here, "owner"))
         self.assertEqual(tokens, sorted(set(tokens)))
 
-    def test_expiry_times_never_shrink_and_grow_little(self):
-        at = time.time_ns() // 1_000_000 + 3_600_000
-        self.client.ask("HSET", self.here, "expiring", 1, "lasting", 2)
-        self.client.ask("HPEXPIREAT", self.here, at, "FIELDS", 1, "expiring")
-        self.client.ask("PEXPIREAT", self.here, at + 5000)
-        self.cluster.move(self.here, 2)
-        self.client.ask("RENAME", self.here, self.there)
-        expiring, lasting = self.client.ask("HPEXPIRETIME", self.there, "FIELDS", 2, "expiring", "lasting")
-        self.assertEqual(lasting, -1)
-        for growth in (expiring - at, self.client.ask("PEXPIRETIME", self.there) - at - 5000):
-            self.assertIn(growth, range(1000))
-
     def test_watch_sees_changes_on_other_shards(self):
         changes = {"nothing": lambda: None, "write": lambda: self.client.ask("SET", self.there, 1),
                    "split": lambda: self.client.ask("MSET", self.third, 2, self.there, 2),
@@ -222,3 +210,22 @@ class KeyState(unittest.TestCase):
         wait_for_values(b"3", b"2")
         self.cluster.move(self.there, 2)
         wait_for_values(b"3", None)
+
+
+class EqualClocks(unittest.TestCase):
+    def test_expiry_times_never_shrink_and_grow_little(self):
+        """The shards have one node each. A larger group takes its first clock from a peer's message, so its clock can
+        lag by milliseconds, and PEXPIRETIME shows that difference."""
+        cluster = self.enterContext(Movable(3, 1))
+        client, here, there = self.enterContext(RoutingClient(cluster)), cluster.new_key(0), cluster.new_key(1)
+        cluster.move(cluster.new_key(0), 2)  # the first message between new shards is slow
+        at = time.time_ns() // 1_000_000 + 3_600_000
+        client.ask("HSET", here, "expiring", 1, "lasting", 2)
+        client.ask("HPEXPIREAT", here, at, "FIELDS", 1, "expiring")
+        client.ask("PEXPIREAT", here, at + 5000)
+        cluster.move(here, 2)
+        client.ask("RENAME", here, there)
+        expiring, lasting = client.ask("HPEXPIRETIME", there, "FIELDS", 2, "expiring", "lasting")
+        self.assertEqual(lasting, -1)
+        for growth in (expiring - at, client.ask("PEXPIRETIME", there) - at - 5000):
+            self.assertIn(growth, range(1000))
