@@ -84,7 +84,7 @@ void Group::apply(const raft::Entry& entry) {
     clients_.batch_applied(mine);
     pipeline_.recycle(std::move(mine));
   }
-  if (state_.applied() >= std::min(state_.log_end(), raft()->last_index())) clients_.caught_up();
+  if (has_replayed_log()) clients_.caught_up();
   snapshots_.applied(entry.payload.size());
   timings_.stage(local::LatencyMonitor::Stage::kApply, (host_.measure_ns() - begin_ns) / 1000, now_.wall_ms);
 }

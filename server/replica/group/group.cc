@@ -403,6 +403,10 @@ bool Group::impaired() const {
   return stopping_ || removed_ || halted() || diverged() || log_.disk_full() || !raft()->may_vote();
 }
 
+bool Group::has_replayed_log() const {
+  return raft() != nullptr && state_.applied() >= std::min(state_.log_end(), raft()->last_index());
+}
+
 bool Group::fit_to_lead() const {
   const bool replayed = state_.applied() >= std::min(state_.log_end(), raft()->commit_index());
   return replayed && !impaired() && !drained();

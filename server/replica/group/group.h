@@ -144,6 +144,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool leading() const override;
   // Returns true if another node is known to be the leader.
   [[nodiscard]] bool leader_known() const;
+  // Returns true once the node has applied the log that it found at its start.
+  [[nodiscard]] bool has_replayed_log() const;
   [[nodiscard]] std::optional<MemberAddress> leader_address() const;
   [[nodiscard]] std::uint64_t stepped_down_us() const { return stepped_down_us_; }
 

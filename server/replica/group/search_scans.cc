@@ -34,10 +34,7 @@ bool SearchScans::has_caught_up() const {
 }
 
 bool SearchScans::has_applied_its_log() const {
-  const raft::Raft* const raft = group_.raft();
-  return raft != nullptr && barriers_can_pass() &&
-         group_.state().applied() >=
-             std::max(raft->commit_index(), std::min(group_.state().log_end(), raft->last_index()));
+  return group_.has_replayed_log() && barriers_can_pass() && group_.state().applied() >= group_.raft()->commit_index();
 }
 
 void SearchScans::track_lag() {
@@ -111,7 +108,7 @@ SearchScans::Job SearchScans::remove(Jobs::iterator at) {
 // ---- Read barriers
 
 std::uint64_t SearchScans::begin_barrier() {
-  const bool is_stale = settings_.values().read_mode == ReadMode::kStale;
+  const bool is_stale = settings_.values().read_mode == ReadMode::kStale && group_.has_replayed_log();
   return is_stale ? group_.reads().passed() : group_.reads().join(kNoSession);
 }
 

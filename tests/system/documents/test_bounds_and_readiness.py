@@ -76,6 +76,25 @@ class Readiness(unittest.TestCase):
             with self.subTest(mode):
                 self.check_readiness(("--read-mode", mode) if mode else ())
 
+    def test_a_restarted_node_serves_no_stale_read_before_it_has_replayed_its_log(self):
+        with Cluster(2, ("--read-mode", "stale")) as cluster:
+            follower, = cluster.followers()
+            with cluster.connect() as client:
+                for _ in range(100):
+                    client.ask("EVAL", "for i = 1, 5000 do redis.call('INCR', 'n') end", 0)
+            follower.kill()
+            follower.start()
+
+            def read():
+                try:
+                    with follower.connect() as client:
+                        client.call("READONLY")
+                        reply = client.call("GET", "n")
+                except OSError:
+                    return None
+                return None if reply.is_error else [reply.value]
+            self.assertEqual(wait_for(read, "a read", 60, step=0.005), [b"500000"])
+
     def check_readiness(self, options):
         cluster = Cluster(2, options)
         for node, port in zip(cluster.nodes, free_ports(2)):

@@ -107,7 +107,7 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
 // Chooses the read's barrier and queues the read. If the connection's last write is in the batch that is still open,
 // the read needs no ReadIndex round: that batch is proposed after the read arrived, so it serves as the barrier.
 inline void Reads::place(Session& session, Pending& read) {
-  const bool is_stale = settings_.values().read_mode == ReadMode::kStale;
+  const bool is_stale = settings_.values().read_mode == ReadMode::kStale && group_.has_replayed_log();
   if (session.writes.pending > 0 && session.writes.last_batch == group_.open_batch()) {
     read.batch = session.writes.last_batch;
   } else if (is_stale) {
