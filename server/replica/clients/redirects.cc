@@ -97,6 +97,11 @@ void Redirects::write_misrouted(Session& session, std::uint32_t slot, resp::Writ
   reply.error(std::string(kMisrouted) + ' ' + std::to_string(slot) + ' ' + std::to_string(owner));
 }
 
+void Redirects::write_after_misrouted(resp::Writer& reply) {
+  reply.raw(kNodeSpeaks);
+  reply.error(kMisrouted);
+}
+
 void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply) {
   if (group_.removed()) {
     return reply.error("CLUSTERDOWN This node was removed from the cluster and no longer serves requests");

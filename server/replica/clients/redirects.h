@@ -46,6 +46,8 @@ class Redirects {
   [[nodiscard]] bool redirect_scan(Session& session, const commands::Command& command, Arguments arguments);
   // Returns the -CLUSTERDOWN error, with the reason if one is known.
   [[nodiscard]] std::string cluster_down() const;
+  // Refuses a proxied request only because another one of its connection was for another shard.
+  static void write_after_misrouted(resp::Writer& reply);
 
  private:
   void redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply);

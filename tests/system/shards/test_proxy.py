@@ -75,6 +75,17 @@ class ThreeShards(unittest.TestCase):
             replies = plain_replies(client, [*(("INCR", key) for key in self.keys * 10), ("MGET", *self.keys)])
             self.assertEqual(replies, [*(10 * number - 9 + i // 3 for i in range(30)), [b"%d" % (10 * number)] * 3])
 
+    def test_no_script_overtakes_one_whose_slot_moves_while_both_are_pending(self):
+        client, moving, staying = self.connect(), self.keys[0], self.cluster.new_key(0)
+        calls = [("EVAL", "return redis.call('INCR', KEYS[1])", 1, key) for key in (moving, staying) * 500]
+        for number in range(3):
+            client.send_raw(b"".join(command(*words) for words in calls))
+            replies = [client.read()]
+            self.cluster.move(moving, 1)
+            replies += [client.read() for _ in calls[1:]]
+            self.assertEqual([plain(reply) for reply in replies], [500 * number + 1 + i // 2 for i in range(1000)])
+            self.cluster.move(moving, 0)
+
     def test_a_transaction_goes_to_the_shard_of_its_first_key(self):
         client, script = self.connect(), "return redis.call('INCR', '{' .. KEYS[1] .. '}undeclared')"
         for key in self.keys:

@@ -206,10 +206,7 @@ bool KeyRouter::answer_locked(Session& session, const Command& command) {
 bool KeyRouter::refuse_after_misrouted(Session& session, const Command& command) {
   if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
   session.consume_caching();
-  output_.answer(session, [](resp::Writer& reply) {
-    reply.raw(kNodeSpeaks);
-    reply.error(kMisrouted);
-  });
+  output_.answer(session, Redirects::write_after_misrouted);
   return true;
 }
 

@@ -119,6 +119,11 @@ bool ShardGate::hold_for_earlier_attempts(Session& session) {
 }
 
 ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending& read, Arguments arguments) {
+  // A script that was dispatched before an earlier request turned out to be misrouted must not overtake that request.
+  if (read.tries && session.proxy.misrouted) {
+    Redirects::write_after_misrouted(session.writer());
+    return Passage::kForeign;
+  }
   read_keys_.clear();
   if (read.command->id == commands::CommandId::kExec) {
     read_keys_.add_watched(arguments[1]);
