@@ -17,7 +17,6 @@
 #include "server/commands/feature_level.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
-#include "server/replica/disk/directory_report.h"
 #include "server/replica/state/map_records.h"
 #include "server/tools/directory_owner.h"
 
@@ -145,9 +144,8 @@ Error unreadable_source(const Error& error, Console& console) {
 }
 
 // Prints the plan and asks. Then creates the data directory of a copy that reattaches itself.
-Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, RestoreSource& input,
-                                         const tools::RestoreDestination& to, const std::string& target,
-                                         Console& console) {
+Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, RestoreSource& input, tools::RestoreDestination to,
+                                         const std::string& target, Console& console) {
   if (cluster.listed() != nullptr && cluster.listed()->has_leader()) {
     return refusal(fmt::format("Nothing was changed. Shard {} has a leader, so it is not lost", cluster.lost));
   }
@@ -164,10 +162,9 @@ Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, RestoreSource
   const Status confirmed = console.confirm(fmt::format(
       "This replaces shard {}. If its nodes come back with their data, they are not used any more.", cluster.lost));
   if (!confirmed) return confirmed.error();
+  to.marks = {.returns = true, .witnesses = cluster.witnesses()};
   const Result<tools::RestoreSummary> summary = (*source)->restore_alone(cluster.lost, to);
   if (!summary) return unreadable_source(summary.error(), console);
-  const Status marked = replica::request_reattachment(*posix_file_system(), to.directory, cluster.witnesses());
-  if (!marked) return marked.error();
   return summary->point;
 }
 

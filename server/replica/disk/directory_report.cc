@@ -308,15 +308,6 @@ Status append_marks(FileSystem& files, wal::DataDirectory& data, const Directory
 
 }  // namespace
 
-Status request_reattachment(FileSystem& files, const std::string& path, const std::vector<std::string>& witnesses) {
-  const Result<DirectoryReport> report = report_directory(files, path);
-  if (!report) return report.error();
-  if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": the identity file is missing or corrupt"};
-  Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
-  if (!data) return data.error();
-  return append_marks(files, *data, *report, *report->identity, {.returns = true, .witnesses = witnesses});
-}
-
 Result<DirectoryReport> report_directory(FileSystem& files, const std::string& path) {
   return Reporter(files, path).run();
 }

@@ -49,9 +49,4 @@ struct DirectoryReport {
                                                     const std::string& decision, const NewNames& random,
                                                     bool reattaches = false);
 
-// Makes the restored copy of a shard in `path` reattach itself when it starts. `witnesses` are the addresses of nodes
-// of other shards, as host:port@peer-port.
-[[nodiscard]] Status request_reattachment(FileSystem& files, const std::string& path,
-                                          const std::vector<std::string>& witnesses);
-
 }  // namespace redraft::replica

@@ -12,6 +12,7 @@
 #include "raft/stored.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/log_contents.h"
+#include "server/replica/state/entry_payload.h"
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/snapshot_writer.h"
 
@@ -118,6 +119,7 @@ Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
   if (const auto finished = (*writer)->finish(); !finished) return finished.error();
   last_index_ = raft::LogIndex{metadata.index};
   last_term_ = raft::Term{metadata.term};
+  snapshot_level_ = static_cast<std::uint8_t>(metadata.feature_level);
   std::string behind = raft::encode_snapshot_metadata({last_index_, last_term_, alone});
   behind.push_back(0);  // no earlier entries are kept
   const wal::Record record{kRestartRecord, {}, SharedBytes::copy_of(behind), crc32c(behind)};
@@ -130,6 +132,7 @@ Status NewCluster::add(const raft::Entry& entry) {
   last_index_ = entry.index;
   last_term_ = entry.term;
   entries_.push_back(entry);
+  if (entry.type == raft::EntryType::kCommand) last_command_ = entry.payload;
   if (entry.type == raft::EntryType::kConfiguration) {
     const std::string alone = raft::encode_configuration(replacement_for(entry.payload.view()));
     entries_.back().payload = SharedBytes::copy_of(alone);
@@ -137,6 +140,11 @@ Status NewCluster::add(const raft::Entry& entry) {
   }
   bytes_ += entries_.back().payload.size() + raft::kEntryHeaderSize;
   return bytes_ < kWriteSize ? Status(Done{}) : write_entries();
+}
+
+std::uint8_t NewCluster::feature_level() const {
+  const Result<Payload> payload = read_payload(last_command_.view());
+  return payload ? payload->header.feature_level : snapshot_level_;
 }
 
 Status NewCluster::write_entries() {

@@ -43,6 +43,8 @@ class NewCluster {
 
   [[nodiscard]] raft::LogIndex last_index() const { return last_index_; }
   [[nodiscard]] raft::Term last_term() const { return last_term_; }
+  // Returns the feature level of the state after the last entry.
+  [[nodiscard]] std::uint8_t feature_level() const;
   [[nodiscard]] const auto& id() const { return identity_.cluster_id; }
 
  private:
@@ -60,6 +62,8 @@ class NewCluster {
   std::size_t bytes_ = 0;             // total size of `entries_`, including their headers
   raft::LogIndex last_index_;
   raft::Term last_term_;
+  std::uint8_t snapshot_level_ = 0;
+  SharedBytes last_command_;  // the payload of the newest entry with commands
   bool finished_ = false;
 };
 

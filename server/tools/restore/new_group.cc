@@ -72,6 +72,14 @@ Status add_epilogue(replica::NewCluster& group, const ShardEpilogue& epilogue, s
   return writer.change_map(replica::map_change::Restore{epilogue.cluster, id, epilogue.slots});
 }
 
+Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, std::uint64_t clock_ms) {
+  EpilogueWriter writer(group, {.feature_level = group.feature_level(), .clock_ms = clock_ms});
+  for (const std::string& note : marks.notes(std::string(group.id().begin(), group.id().end()))) {
+    if (Status added = writer.change_map(replica::map_change::NoteMet{note}); !added) return added;
+  }
+  return Done{};
+}
+
 }  // namespace
 
 Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupFiller& fill,
@@ -82,7 +90,8 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
   if (!group) return group.error();
   const Result<replica::RestoredPoint> point = fill(**group);
   if (!point) return point.error();
-  const Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
+  Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
+  if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);
   const Result<std::string> id = added ? (*group)->finish() : added.error();
   if (!id) return id.error();
   return RestoreSummary{

@@ -2,12 +2,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/replica/disk/archive.h"
+#include "server/replica/state/copy_marks.h"
 #include "server/store/shard_state.h"
 
 namespace redraft::tools {
@@ -49,6 +51,8 @@ struct RestoreSummary {
 struct RestoreDestination {
   std::string directory;
   raft::NodeId node{1};
+  // For the copy of a shard that is to reattach itself. The marks are durable before a node can start on the directory.
+  std::optional<replica::CopyMarks> marks = {};
 };
 
 // One shard as `restore_alone` restores it.

@@ -1,6 +1,7 @@
 """One shard is lost with all its disks, and `redraft-admin shard restore` brings it back."""
 
 import contextlib
+import errno
 import json
 import os
 import random
@@ -9,7 +10,7 @@ import tempfile
 import threading
 
 from clocks.test_clocks import WallShift
-from cluster import ADMIN, SERVER, Process, free_ports, wait_for
+from cluster import ADMIN, BUILD, SERVER, Process, free_ports, wait_for
 from disasters.waiting_groups import WAIT, addresses, info, lose_disks, wait_until_waiting
 from resp import Closed, Connection
 from shards.routing import Movable, jobs_of, pipeline, slot_of, transaction
@@ -119,6 +120,28 @@ class Restore(WithTools):
         self.assertEqual(cluster_info(kept)["cluster_slots_assigned"], str(SLOTS))
         self.assertIn("other shards own all",
                       self.admin(kept, "shard", "restore", 2, self.backup, "--dir", f"{directory}-2", status=1))
+
+    def test_no_node_starts_on_a_copy_whose_restore_has_failed(self):
+        cluster = self.start(2)
+        kept, lost = cluster.nodes
+        self.admin(kept, "backup", self.backup)
+        lost.kill()
+
+        def restore(name, **variables):
+            directory, trace = cluster.directory / name, cluster.directory / f"{name}.trace"
+            trace.touch()
+            variables |= {"LD_PRELOAD": BUILD / "libfailing_calls.so", "FAILING_DIRECTORY": directory,
+                          "FAILING_TRACE": trace}
+            words = "-p", kept.port, "--yes", "shard", "restore", 2, self.backup, "--dir", directory
+            ended = subprocess.run([ADMIN, *map(str, words)], env=os.environ | variables, capture_output=True)
+            return ended.returncode == 0, (directory / "identity").exists(), trace.read_text().splitlines()
+        *outcome, calls = restore("whole")
+        self.assertEqual(outcome, [True, True])
+        syncs = [line for line in calls if line.startswith(("fdatasync", "fsync"))]
+        self.assertTrue(syncs)
+        for position, sync in enumerate(syncs):
+            failure = f"{sync} {syncs[:position + 1].count(sync)} {errno.EIO}"
+            self.assertEqual(restore(f"copy{position}", FAILING_CALL=failure)[:2], (False, False), failure)
 
     def test_a_dead_shard_without_slots_stops_no_command_for_all_keys_and_no_backup(self):
         cluster = self.start(0)
