@@ -36,6 +36,25 @@ Result<Survivor> ask_survivor(Endpoint endpoint) {
                   tools::FormerGroup::find(facts[3].text, facts[0].text)};
 }
 
+// Makes every survivor remember which of them is kept. Otherwise a second run of this command would take that node for
+// lost while it restarts, and make another group. All runs ask in the same order, so one of them wins.
+Status agree_on_survivor(std::vector<Survivor> survivors, const std::string& kept) {
+  std::ranges::sort(survivors, {}, [](const Survivor& one) { return one.endpoint.address.text(); });
+  for (const Survivor& survivor : survivors) {
+    const std::string address = survivor.endpoint.address.text();
+    Result<Client> client = Client::open(survivor.endpoint);
+    const auto chosen = client ? client->call({"CLUSTER", "RECOVER", "CHOOSE", survivor.group, kept}) : client.error();
+    if (!chosen)
+      return refusal(fmt::format("Nothing was changed. The node at {}: {}", address, chosen.error().message));
+    if (chosen->text == kept) continue;
+    return refusal(
+        fmt::format("Nothing was changed. An earlier run of this command has chosen the node at {}, which may be "
+                    "restarting as the new group. Run the command there. If that node is lost too, restart {} first",
+                    chosen->text, address));
+  }
+  return Done{};
+}
+
 // After KEEP, returns once the node has come back in its new group.
 Status restart_survivor(const Survivor& survivor, const std::string& action) {
   const std::string address = survivor.endpoint.address.text();
@@ -166,6 +185,7 @@ Status recover_running_group(const Arguments& arguments, Console& console) {
     return Done{};
   }
   Status done = console.confirm("If the lost nodes still have their data, start them instead: that loses nothing.");
+  if (done) done = agree_on_survivor(*survivors, best.endpoint.address.text());
   if (done) done = restart_survivor(best, "KEEP");
   const Result<Survivor> kept = done ? ask_survivor(best.endpoint) : done.error();
   if (!kept) return kept.error();

@@ -195,6 +195,8 @@ class Actions {
   // For CLUSTER RECOVER. `status` is one of restart_status.h.
   [[nodiscard]] virtual std::uint64_t last_log_term() const { return 0; }
   virtual void restart(int /*status*/) {}
+  // Returns the first address that this function was given in the current Raft term.
+  [[nodiscard]] virtual std::string choose_survivor(std::string_view address) { return std::string(address); }
   // The text of MEMORY MALLOC-STATS; empty if the allocator has none.
   [[nodiscard]] virtual std::string allocator_report() const { return {}; }
   // Writes a warning to the server log.

@@ -434,7 +434,7 @@ void cluster_help(LocalContext& context) {
       "    Make learners voters.",
       "REBALANCE [WEIGHT <node-id> <weight> ...]",
       "    Move slots so that each shard has its share.",
-      "RECOVER (SHOW|KEEP <group-id>|DISCARD <group-id>)",
+      "RECOVER (SHOW|CHOOSE <group-id> <address>|KEEP <group-id>|DISCARD <group-id>)",
       "    After a loss of quorum, restart this node as a new group or as a new member. See redraft-admin recover.",
       "REPLICATE <node-id>",
       "    Configure current node as replica to <node-id>.",

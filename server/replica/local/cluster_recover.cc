@@ -27,7 +27,8 @@ void cluster_recover(LocalContext& context) {
   const NodeView view = view_for(context);
   if (context.arguments.size() == 3 && argument_is(context, 2, "show")) return describe_survivor(context, view);
   const bool keeps = argument_is(context, 2, "keep");
-  if (context.arguments.size() != 4 || (!keeps && !argument_is(context, 2, "discard"))) {
+  const bool chooses = context.arguments.size() == 5 && argument_is(context, 2, "choose");
+  if (!chooses && (context.arguments.size() != 4 || (!keeps && !argument_is(context, 2, "discard")))) {
     return context.reply.error("ERR syntax error");
   }
   if (view.members.empty() || view.joining || view.removed || context.arguments[3] != to_hex(view.cluster_id)) {
@@ -35,6 +36,7 @@ void cluster_recover(LocalContext& context) {
   }
   if (view.leader != 0) return context.reply.error("ERR The group has a leader");
   if (view.stopping) return context.reply.error("TRYAGAIN This node is shutting down");
+  if (chooses) return context.reply.bulk(context.actions.choose_survivor(context.arguments[4]));
   context.actions.warn(keeps ? "CLUSTER RECOVER: restarting as the only member of a new group. Acknowledged writes "
                                "that only the other members had are lost"
                              : "CLUSTER RECOVER: moving this node's data aside, and restarting as a new member");

@@ -447,6 +447,12 @@ std::uint64_t NodeActions::last_log_term() const {
   return raft == nullptr ? 0 : raft->term_of(raft->last_index()).value_or(raft::Term{}).value;
 }
 
+std::string NodeActions::choose_survivor(std::string_view address) {
+  const std::uint64_t term = node_.group().raft() == nullptr ? 0 : node_.group().raft()->term().value;
+  if (std::exchange(chosen_in_term_, term) != term) chosen_survivor_ = address;
+  return chosen_survivor_;
+}
+
 void NodeActions::restart(int status) {
   node_.terminate(status);
 }

@@ -90,6 +90,7 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] Status shutdown(Session& session, const local::ShutdownOptions& options) override;
   [[nodiscard]] std::uint64_t last_log_term() const override;
   void restart(int status) override;
+  [[nodiscard]] std::string choose_survivor(std::string_view address) override;
   [[nodiscard]] bool abort_shutdown() override;
   [[nodiscard]] Status write_config_file(const std::string& path, const std::string& text) override;
   [[nodiscard]] std::optional<std::string> read_config_file(const std::string& path) override;
@@ -135,6 +136,8 @@ class NodeActions final : public local::Actions {
   std::string requested_password_;
   std::string accepted_password_;
   SwitchMaster switch_master_;
+  std::string chosen_survivor_;
+  std::optional<std::uint64_t> chosen_in_term_;
 };
 
 }  // namespace redraft::replica

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import ADMIN, SERVER, Process, free_ports, wait_for
 from shards.routing import Movable, new_id, pipeline
 from shards.sharded import NO_SLOTS, ask, call
-from shards.test_backup import LONG, WithTools
+from shards.test_backup import LONG, WithTools, address
 from shards.test_identity import empty, info, wait_for_state
 
 SMALL = ("--log-segment-size", "2mb", "--disk-reserve", "0")
@@ -53,6 +53,22 @@ class WithoutShards(WithTools):
         wait_until_leaderless(group[0])
         self.admin(group[0], "--timeout", 120, "recover")
         self.assertEqual([voters(group[0]), cluster.call("GET", "key")], [3, b"first"])
+
+    def test_no_second_group_is_made_while_the_chosen_node_is_away(self):
+        cluster = self.enterContext(Movable(0, options=SMALL, short_timeout=True))
+        group = chosen, other, *lost = cluster.start_group(4)
+        wait_for(lambda: cluster.call("SET", "key", "value") == b"OK", "write")
+        empty(*lost)
+        wait_until_leaderless(chosen, other)
+        ask(other, "CLUSTER", "RECOVER", "CHOOSE", ask(other, "CLUSTER", "RECOVER", "SHOW")[0], address(chosen))
+        chosen.kill()
+        self.assertIn(f"has chosen the node at {address(chosen)}", self.admin(other, "recover", status=1))
+        other.kill()
+        for node in other, *lost:
+            node.start()
+        other.wait_ready(60)
+        self.admin(other, "--timeout", 2, "recover", status=1)  # it waits for the fourth node
+        self.assertEqual([(node.directory / "recovery.txt").exists() for node in group], [False, True, False, False])
 
     def test_the_newest_log_wins_and_the_other_survivors_move_their_data_aside(self):
         cluster = self.enterContext(Movable(0, options=SMALL, short_timeout=True))
