@@ -1,8 +1,8 @@
 # The state of one proxied connection, without sockets. The simulator runs it too.
 add_library(proxied_connection
   connection_state.cc connection_state_shards.cc handshake.cc id_resends.cc proxied_connection.cc
-  proxied_connection_failover.cc proxied_connection_sharing.cc link_proof.cc reply_matcher.cc request_kinds.cc
-  shared_reads.cc write_session.cc)
+  proxied_connection_failover.cc proxied_connection_sessionless.cc proxied_connection_sharing.cc link_proof.cc
+  reply_matcher.cc request_kinds.cc shared_reads.cc write_session.cc)
 target_link_libraries(proxied_connection PUBLIC warnings basics commands resp)
 
 # The routing of one client's requests to several shards, without sockets.

@@ -87,7 +87,7 @@ class ConnectionState {
 
   [[nodiscard]] bool in_transaction() const { return transaction_.open; }
   [[nodiscard]] bool queues(const commands::Command& command) const;
-  [[nodiscard]] bool transaction_writes() const { return transaction_.writes; }
+  [[nodiscard]] bool exec_writes() const { return transaction_.writes && !discards_exec(); }
   [[nodiscard]] bool transaction_has_script() const { return transaction_.has_script; }
   // Redis's reply to an EXEC that runs nothing, because a watched key has changed or a queued command was refused.
   [[nodiscard]] std::string_view reply_to_cancelled_exec() const {

@@ -29,13 +29,12 @@ void IdResends::describe(SentRequest& request, const ConnectionState& state) con
 // A resent read could see the effect of a later write that may already have run, so such a write is not resent. The
 // same holds after a request that may have left its id unused, and would then run again.
 void IdResends::choose(std::deque<SentRequest>& requests) {
-  using enum SentRequest::Outcome;
   if (std::ranges::any_of(requests, [](const SentRequest& one) { return one.has_id && one.in_doubt; })) ++doubts_;
   bool repeats = false;
   for (SentRequest& request : requests) {
-    const bool is_lost = request.outcome == kReplyLost;
-    if (request.outcome == kMayHaveRun || request.discards || (is_lost && !request.has_id)) continue;
-    if (is_lost && !repeats) request.outcome = kRefused;
+    const bool is_lost = request.in_doubt && request.reply.empty();
+    if (request.discards || (request.in_doubt && !(is_lost && request.has_id))) continue;
+    if (is_lost && !repeats) request.in_doubt = false;
     repeats = repeats || request.may_leave_id_unused || !(is_lost || request.queued || prepares(*request.command));
   }
 }

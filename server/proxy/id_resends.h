@@ -19,7 +19,7 @@ class IdResends {
   void on_accepted(const Handshake& handshake, std::uint64_t now_ms);
   // Sets the request's `has_id` and `may_leave_id_unused`. `state` is the connection's state before the request.
   void describe(SentRequest& request, const ConnectionState& state) const;
-  // Turns lost replies into refusals where a resend is safe. Call it when each unanswered request has an outcome.
+  // Clears `in_doubt` for the requests without a reply that can safely be resent. Call it when a leader is left.
   void choose(std::deque<SentRequest>& requests);
   // Returns the CLIENT PROXIED RESENDS that makes the next leader keep the order of the ids in the unanswered
   // `requests`, or an empty string if that is unnecessary.

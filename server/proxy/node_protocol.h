@@ -42,6 +42,10 @@ inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
   return std::ranges::none_of(kFinal, [reply](std::string_view text) { return reply.starts_with(text); });
 }
 
+[[nodiscard]] inline bool is_in_doubt(std::string_view reply) {
+  return reply.starts_with("-INDOUBT ");
+}
+
 // Returns the text of the error with which a node that waits for its cluster refuses, or an empty string.
 [[nodiscard]] inline std::string_view waiting_reason_in(std::string_view reply) {
   constexpr std::string_view kDown = "-CLUSTERDOWN ";

@@ -9,14 +9,8 @@
 #include "server/proxy/request_kinds.h"
 
 namespace redraft::proxy {
-namespace {
 
 using commands::CommandId;
-
-// A request with an idempotency key or a session is resent for this long to a leader that keeps answering INDOUBT.
-constexpr std::uint64_t kDoubtMax_ms = 5000;
-
-}  // namespace
 
 // ---- The client's side
 
@@ -24,8 +18,8 @@ void ProxiedConnection::from_client(std::string_view bytes) {
   if (to_client_.size() < kWholeMax) bytes_in_when_read_ = bytes_in_;
   bytes_in_ += bytes.size();
   input_ms_ = now_ms_;
-  if (raw_) {
-    to_leader_.append(bytes);
+  if (link_.raw) {
+    link_.output.append(bytes);
     return;
   }
   requests_.append(bytes);
@@ -33,23 +27,22 @@ void ProxiedConnection::from_client(std::string_view bytes) {
 }
 
 void ProxiedConnection::end_session() {
-  session_.end();
-  if (ahead_ == 0 && !raw_) to_leader_ += session_.take_preface();
+  if (session_.end() && link_.ahead == 0 && !link_.raw) link_.output += WriteSession::kEndRequest;
 }
 
 bool ProxiedConnection::sent_all() const {
   const bool none_is_left =
-      (may_send() && !held_back_) || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
-  return half_closed_ && none_is_left && to_leader_.empty();
+      (may_send() && !link_.held_back) || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
+  return half_closed_ && none_is_left && link_.output.empty();
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
-  if (!open_ && (searching_ || !knows_leader) && requests_.size() - done_ > kLeaderlessMax) {
+  if (!link_.open && (searching_ || !knows_leader) && requests_.size() - done_ > kLeaderlessMax) {
     auto parser = resp::RequestParser::without_limits();
-    if (begins_with_request(parser, std::string_view(requests_).substr(done_))) return true;
+    if (begins_with_request(parser, unanswered())) return true;
   }
   const bool much = requests_.size() - done_ > bytes_max;
-  return to_leader_.size() > bytes_max || (much && (!may_send() || !queue_.empty()));
+  return link_.output.size() > bytes_max || (much && (!may_send() || !queue_.empty()));
 }
 
 bool ProxiedConnection::unread() const {
@@ -59,8 +52,8 @@ bool ProxiedConnection::unread() const {
 // No request of the client is sent before the leader has accepted its user and its database.
 bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
-  if (session_.needs_begin() && ahead_ == 0) return false;
-  return open_ && !over_ && steps_.empty() && !settling() && !sent_is_stale_ && !awaits_stream_ &&
+  if (session_.needs_begin() && link_.ahead == 0) return false;
+  return link_.open && !over_ && link_.steps.empty() && !settling() && !sent_is_stale_ && !link_.awaits_stream &&
          shared_reads_ == nullptr && !awaits_router();
 }
 
@@ -71,40 +64,35 @@ bool ProxiedConnection::is_unsupported_id(const Request& request) const {
 }
 
 void ProxiedConnection::send_requests() {
-  if (successor_ && queue_.empty() && scanner_.ended() && !over_) {
-    leader_ = *successor_;
+  if (link_.successor && queue_.empty() && link_.scanner.ended() && !over_) {
+    leader_ = *link_.successor;
     return leave_leader();
   }
-  if (raw_) return;
-  if (session_.needs_begin() && queue_.empty() && ahead_ == 0) {
-    to_leader_ += session_.begin_request(misrouted_);
-    steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
-  }
+  if (link_.raw) return;
+  const bool begins = session_.needs_begin() && queue_.empty() && link_.ahead == 0;
+  if (begins) send_step({.request = session_.begin_request(misrouted_), .kind = Step::Kind::kMayFail});
   if (!may_send()) return;
   // The session's preface goes before the first request of which the leader has nothing yet.
   std::size_t preface_at = std::string::npos;
-  held_back_ = false;
   bool whole = true;
   while (whole && may_send()) {
-    if (ahead_ == 0) preface_at = std::min(preface_at, to_leader_.size());
+    if (link_.ahead == 0) preface_at = std::min(preface_at, link_.output.size());
     const std::string_view left = std::string_view(requests_).substr(parsed_);
-    const resp::RequestParser::Outcome outcome = parser_.parse(left);
-    raw_ = outcome == resp::RequestParser::Outcome::kError;  // the leader will report the error and disconnect
-    if (raw_) break;
-    const std::string_view taken = left.substr(0, parser_.consumed());
+    const resp::RequestParser::Outcome outcome = link_.parser.parse(left);
+    link_.raw = outcome == resp::RequestParser::Outcome::kError;  // the leader will report the error and disconnect
+    const std::string_view taken = left.substr(0, link_.parser.consumed());
     whole = outcome == resp::RequestParser::Outcome::kRequest;
-    if (whole) {
-      held_back_ = !send(parser_.arguments(), taken);
-      if (held_back_) break;
-    } else {  // empty lines
-      if (ahead_ < taken.size()) to_leader_.append(taken.substr(ahead_));
+    link_.held_back = whole && !send(link_.parser.arguments(), taken);
+    if (link_.raw || link_.held_back) break;
+    if (!whole) {  // empty lines
+      if (link_.ahead < taken.size()) link_.output.append(taken.substr(link_.ahead));
       (queue_.empty() ? done_ : queue_.back().size) += taken.size();
     }
     parsed_ += taken.size();
-    ahead_ -= std::min(ahead_, taken.size());
+    link_.ahead -= std::min(link_.ahead, taken.size());
   }
-  if (preface_at != std::string::npos) to_leader_.insert(preface_at, session_.take_preface());
-  if (may_send() && !held_back_) send_unfinished();
+  if (preface_at != std::string::npos) link_.output.insert(preface_at, session_.take_preface());
+  if (may_send() && !link_.held_back) send_unfinished();
   drop_answered();
 }
 
@@ -113,16 +101,16 @@ void ProxiedConnection::send_requests() {
 void ProxiedConnection::send_unfinished() {
   const std::string_view begun = std::string_view(requests_).substr(parsed_);
   const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
-  if (!raw_ && (may_be_exec || may_need_substitute(begun, parser_.needed()))) return;
-  to_leader_.append(begun.substr(ahead_));
-  ahead_ = begun.size();
+  if (!link_.raw && (may_be_exec || may_need_substitute(begun, link_.parser.needed()))) return;
+  link_.output.append(begun.substr(link_.ahead));
+  link_.ahead = begun.size();
 }
 
 // Returns false if the request has to wait for the replies of earlier ones.
 bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   const commands::Command& command = command_of(arguments);
   const WriteSession::Kind kind = session_.kind_of(command, sent_, routed_);
-  if (!session_.admit(kind, queue_.size(), ahead_ > 0)) return false;
+  if (!session_.admit(kind, queue_.size(), link_.ahead > 0)) return false;
   Request request = describe(command, arguments, raw.size(), kind == WriteSession::Kind::kLogged);
   if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
   std::string substitute;
@@ -134,12 +122,12 @@ bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
     substitute = routed_ ? std::string() : replace_forgery(*request.command, arguments);
     if (substitute.empty()) substitute = ConnectionState::substitute(*request.command, arguments);
   }
-  if (!substitute.empty() && ahead_ > 0) {  // the leader already has a part of the original
+  if (!substitute.empty() && link_.ahead > 0) {  // the leader already has a part of the original
     over_ = true;
     return true;
   }
-  to_leader_.append(substitute.empty() ? raw.substr(ahead_) : substitute);
-  awaits_stream_ = asks_for_stream(*request.command);
+  link_.output.append(substitute.empty() ? raw.substr(link_.ahead) : substitute);
+  link_.awaits_stream = asks_for_stream(*request.command);
   queue_.push_back(std::move(request));
   return true;
 }
@@ -149,12 +137,8 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
                                                        std::size_t size, bool recorded) {
   Request request{.command = &command, .size = size, .recorded = recorded};
   request.queued = sent_.queues(command);
-  if (command.id == CommandId::kExec) {
-    request.discards = sent_.discards_exec();
-    request.in_doubt = sent_.transaction_writes() && !request.discards;
-  } else {
-    request.in_doubt = !request.queued && !is_repeatable(command);
-  }
+  request.discards = command.id == CommandId::kExec && sent_.discards_exec();
+  request.in_doubt = command.id == CommandId::kExec ? sent_.exec_writes() : !request.queued && !is_repeatable(command);
   if (!recorded) ids_.describe(request, sent_);
   if (sent_.concerns(command)) {
     request.has_parts =
@@ -171,63 +155,60 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
 void ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
   while (!bytes.empty() && !wants_another_ && !over_) {
-    if (streams_ || (scanner_.ended() && !begin_reply(bytes.front()))) {
+    if (streams_ || (link_.scanner.ended() && !begin_reply(bytes.front()))) {
       to_client_.append(bytes);
       return;
     }
-    const std::string_view part = bytes.substr(0, scanner_.scan(bytes));
+    const std::string_view part = bytes.substr(0, link_.scanner.scan(bytes));
     bytes.remove_prefix(part.size());
     if (passing_) {
       if (passing_shown_) to_client_.append(part);
-      passing_ = !scanner_.ended();
-    } else if (scanner_.ended() && partial_.empty()) {
+      passing_ = !link_.scanner.ended();
+    } else if (link_.scanner.ended() && link_.partial.empty()) {
       take(part);
     } else {
-      partial_.append(part);
-      if (scanner_.ended()) {
-        take(std::exchange(partial_, {}));
-      } else if (partial_.size() > (session_.active() ? kWholeInSessionMax : kWholeMax)) {
+      link_.partial.append(part);
+      if (link_.scanner.ended()) {
+        take(std::exchange(link_.partial, {}));
+      } else if (link_.partial.size() > (session_.active() ? kWholeInSessionMax : kWholeMax)) {
         begin_passing();
       }
     }
   }
-  if (sent_is_stale_ && queue_.empty()) {
-    sent_ = answered_;
-    sent_is_stale_ = false;
-  }
+  if (sent_is_stale_ && queue_.empty()) rewind();
   send_requests();
   check_invariants();
 }
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
 bool ProxiedConnection::begin_reply(char type) {
-  if (queue_.empty() || settled_ > 0 || shared_reads_ != nullptr || matcher_.incomplete()) return true;
+  if (queue_.empty() || link_.settled > 0 || shared_reads_ != nullptr || matcher_.incomplete()) return true;
   const commands::Command& command = *queue_.front().command;
-  if (ReplyMatcher::splits(answered_, command)) scanner_.split_next_array();
+  if (ReplyMatcher::splits(answered_, command)) link_.scanner.split_next_array();
   if (!asks_for_stream(command) || type == '-' || type == '>' || type == '*') return true;
-  ensure(queue_.size() == 1 && ahead_ == 0, "nothing is sent after SYNC until the node has accepted it");
-  to_leader_.append(requests_, parsed_);
+  ensure(queue_.size() == 1 && link_.ahead == 0, "nothing is sent after SYNC until the node has accepted it");
+  link_.output.append(requests_, parsed_);
   requests_.clear();
   queue_.clear();
   done_ = parsed_ = 0;
-  successor_.reset();
-  awaits_stream_ = false;
-  raw_ = streams_ = true;
+  link_.successor.reset();
+  link_.awaits_stream = false;
+  link_.raw = streams_ = true;
   return false;
 }
 
 // Starts forwarding a long, incomplete reply to the client, unless it is for the proxy or earlier replies are missing.
 void ProxiedConnection::begin_passing() {
-  if (routed_ || is_note(partial_)) return;
-  if (is_push(partial_)) {
-    to_client_.append(partial_);
+  if (routed_ || is_note(link_.partial)) return;
+  if (is_push(link_.partial)) {
+    to_client_.append(link_.partial);
     passing_shown_ = true;
-  } else if (settled_ == 0 && !queue_.empty()) {
-    passing_shown_ = answer_front(partial_);
+  } else if (link_.settled == 0 && !queue_.empty()) {
+    passing_shown_ = answer_front(link_.partial);
   } else {
     return;
   }
-  partial_.clear();
+  link_.partial.clear();
   passing_ = true;
 }
 
@@ -240,10 +221,10 @@ void ProxiedConnection::take(std::string_view reply) {
     push(reply);
   } else if (handshake_.pending()) {
     on_handshake_reply(reply);
-  } else if (!steps_.empty()) {
+  } else if (!link_.steps.empty()) {
     on_step_reply(reply);
-  } else if (settled_ > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
-    settle(queue_[settled_], reply);
+  } else if (link_.settled > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
+    session_.active() ? on_refusal(reply) : settle(queue_[link_.settled], reply);
   } else {
     static_cast<void>(answer_front(reply));
   }
@@ -252,7 +233,7 @@ void ProxiedConnection::take(std::string_view reply) {
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
 bool ProxiedConnection::is_push(std::string_view reply) const {
   if (handshake_.pending() || matcher_.incomplete()) return false;
-  if ((steps_.empty() && settled_ == queue_.size()) || shared_reads_ != nullptr) return true;
+  if ((link_.steps.empty() && link_.settled == queue_.size()) || shared_reads_ != nullptr) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
@@ -264,15 +245,11 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
   if (reply.front() != '-' && reply.front() != kNodeSpeaks.front()) return false;
   if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
   if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
-  if (!is_redirect(reply)) {
-    const bool is_final =
-        settled_ == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
-    // A read that goes through the log can get INDOUBT too.
-    const bool reads = !request.in_doubt && !request.queued && !commands::is_script_call(*request.command);
-    const bool may_resend = request.has_id || (session_.active() && (request.recorded || reads));
-    return may_resend && reply.starts_with("-INDOUBT ") && !is_final;
-  }
-  return handshake_.is_first_release() || !commands::is_script_call(*request.command);
+  if (is_redirect(reply)) return handshake_.is_first_release() || !commands::is_script_call(*request.command);
+  if (!is_in_doubt(reply)) return false;
+  // A read that goes through the log can get INDOUBT too. A second one in a term is the command's own reply.
+  const bool session_tells = session_.active() && (request.recorded || (!request.in_doubt && !request.queued));
+  return session_tells ? oldest_.doubted_term != term() : resends_by_id(request);
 }
 
 // Takes the next part of the reply to the oldest request. Returns whether the client gets that part.
@@ -281,7 +258,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   const Request& request = queue_.front();
   if (request.discards && reply.front() != '-') {
     reply = answered_.reply_to_cancelled_exec();
-  } else if (request.discards && request.outcome != Outcome::kRefused) {
+  } else if (request.discards) {
     over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
   const bool changes_state = answered_.concerns(*request.command);
@@ -293,19 +270,16 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
                     reply.substr(misrouted ? kNodeSpeaks.size() : 0));
   if (verdict.shown) to_client_.append(reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
-  if (!verdict.shown && (request.discards || reply.starts_with("-INDOUBT "))) over_ = true;
+  if (!verdict.shown && (request.discards || is_in_doubt(reply))) over_ = true;
   if (verdict.failed) sent_is_stale_ = true;
-  if (changes_state) {
-    may_share_ = false;
-    login_.request.clear();
-  }
+  if (changes_state) login_.request.clear();
   if (matcher_.incomplete()) return verdict.shown;
   end_output(Output::Kind::kReply);
-  session_.answered(*request.command, reply);
+  session_.answered(reply);
   note_own_reply(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
   if (is_unsupported_id(request)) over_ = true;
-  if (asks_for_stream(*request.command)) awaits_stream_ = false;
+  if (asks_for_stream(*request.command)) link_.awaits_stream = false;
   done_ += request.size;
   queue_.pop_front();
   oldest_.since_ms = now_ms_;
@@ -320,6 +294,13 @@ void ProxiedConnection::push(std::string_view message) {
   if (!message.empty()) end_output(Output::Kind::kPush);
 }
 
+// Continues with the oldest unanswered request, in the state that the answered ones have left.
+void ProxiedConnection::rewind() {
+  parsed_ = done_;
+  sent_ = answered_;
+  sent_is_stale_ = false;
+}
+
 void ProxiedConnection::drop_answered() {
   if (done_ < requests_.size() - done_) return;  // erase in bulk, so that each byte is moved only a few times
   requests_.erase(0, done_);
@@ -330,46 +311,43 @@ void ProxiedConnection::drop_answered() {
 
 void ProxiedConnection::check_invariants() const {
   if (over_) return;
-  ensure(done_ <= parsed_ && parsed_ + ahead_ <= requests_.size(), "a request is received, sent, then answered");
+  ensure(done_ <= parsed_ && parsed_ + link_.ahead <= requests_.size(), "a request is received, sent, then answered");
   ensure(queue_.empty() == (done_ == parsed_), "the queue has the requests that are sent and unanswered");
-  ensure(settled_ == 0 || settled_ < queue_.size(), "the connection is left once all its requests have an outcome");
-  ensure(queue_.empty() || (open_ && steps_.empty()), "requests go only to a leader that has the connection's state");
+  ensure(link_.settled == 0 || link_.settled < queue_.size(),
+         "the connection is left once all its requests have an outcome");
+  ensure(queue_.empty() || (link_.open && link_.steps.empty()),
+         "requests go only to a leader that has the connection's state");
   ensure(!matcher_.incomplete() || !queue_.empty(), "a request is kept until its reply is complete");
 }
 
 // ---- Arriving at a leader
 
 void ProxiedConnection::connected(std::optional<LinkProof> proof) {
-  ensure(!open_ && !handshake_.pending() && queue_.empty(),
+  ensure(!link_.open && !handshake_.pending() && queue_.empty(),
          "a connection is made only when the previous one is settled");
   wants_another_ = false;
   std::optional<Handshake::InterruptedWait> wait;
   if (oldest_.interrupted) wait = {.waited_ms = now_ms_ - oldest_.since_ms, .rank = oldest_.rank};
-  to_leader_ = handshake_.begin(wait, std::move(proof));
+  link_.output = handshake_.begin(wait, std::move(proof));
 }
 
 void ProxiedConnection::on_handshake_reply(std::string_view reply) {
-  switch (handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
+  switch (const Handshake::Outcome outcome = handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
-      open_ = true;
+      link_.open = true;
       searching_ = has_refused_ = defers_state_ = false;
       ids_.on_accepted(handshake_, now_ms_);
-      if (!awaits_outcome()) return rebuild();
-      to_leader_ += session_.outcome_request();
-      return steps_.push_back({});
+      return awaits_outcome() ? send_step({session_.outcome_request()}) : rebuild();
     case Handshake::Outcome::kSendNext:
-      to_leader_ += handshake_.next_request();
+      link_.output += handshake_.next_request();
       return;
     case Handshake::Outcome::kTryAnother:
       note_leader(reply);
       return leave_leader();
     case Handshake::Outcome::kRejected:
-      answer_settled();
-      push(reply);
-      over_ = true;
-      return;
     case Handshake::Outcome::kClose:
-      answer_settled();
+      answer_abandoned();
+      if (outcome == Handshake::Outcome::kRejected) push(reply);
       over_ = true;
   }
 }
@@ -378,20 +356,17 @@ void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
-  if (routed_ && authenticated())
-    move.after_login = ids_.announcement(answered_, std::string_view(requests_).substr(done_));
-  if (handshake_.sends_address()) {
-    to_leader_ += handshake_.address_request();
-    steps_.push_back({.request = {}, .kind = Step::Kind::kMayFail});
-  }
-  // The login of shared reads depends on the leader's release.
-  login_.request.clear();
-  for (Step& step : answered_.rebuild(move)) {
-    to_leader_ += std::exchange(step.request, {});
-    steps_.push_back(std::move(step));
-  }
+  if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, unanswered());
+  if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
+  login_.request.clear();  // the login of shared reads depends on the leader's release
+  for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
   session_.connected(handshake_.has_sessions());  // `send_requests` begins it, as the last step
-  if (steps_.empty()) finish_rebuild();
+  if (link_.steps.empty()) finish_rebuild();
+}
+
+void ProxiedConnection::send_step(Step step) {
+  link_.output += std::exchange(step.request, {});
+  link_.steps.push_back(std::move(step));
 }
 
 void ProxiedConnection::on_step_reply(std::string_view reply) {
@@ -400,15 +375,15 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
     note_leader(reply);
     return leave_leader();
   }
+  const Step::Kind kind = link_.steps.front().kind;
+  if (--link_.steps.front().replies == 0) link_.steps.pop_front();
   if (awaits_outcome()) return on_outcome(reply);
   session_.on_step_reply(reply);
-  Step& step = steps_.front();
   // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
-  if (reply.front() == '-' && step.kind != Step::Kind::kMayFail) over_ = true;
-  if (step.kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
-  if (step.kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
-  if (--step.replies == 0) steps_.pop_front();
-  if (steps_.empty() && !over_) finish_rebuild();
+  if (reply.front() == '-' && kind != Step::Kind::kMayFail) over_ = true;
+  if (kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
+  if (kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
+  if (link_.steps.empty() && !over_) finish_rebuild();
 }
 
 // The function also runs after a session was renewed at the same leader.
@@ -417,17 +392,16 @@ void ProxiedConnection::finish_rebuild() {
   if (gap_began_ms_ || missed_invalidations_) push(answered_.cache_flush());
   gap_began_ms_.reset();
   lost_ = false;
-  sent_ = answered_;
-  sent_is_stale_ = false;
+  rewind();
 }
 
 // Handles a push message from the leader to the proxy. Unknown kinds are ignored, so that later releases can add some.
 void ProxiedConnection::on_note(const Note& note) {
-  const bool about_oldest = settled_ == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
+  const bool about_oldest = link_.settled == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
   if (note.kind() == "transfer") {
-    transferring_ = true;
+    link_.transferring = true;
   } else if (note.kind() == "moved") {
-    successor_ = note.word(2);
+    link_.successor = note.word(2);
   } else if (note.kind() == "renew") {
     session_.renew();
   } else if (note.kind() == "blocked" && about_oldest) {

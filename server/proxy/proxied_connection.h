@@ -71,14 +71,14 @@ class ProxiedConnection {
   // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
   // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
-  // Call this before closing the connection to the leader for good, and then send `to_leader`.
+  // Tells the leader that the client has gone. Call it before closing that connection, and then send `to_leader`.
   void end_session();
   [[nodiscard]] std::string& to_client() { return to_client_; }
   // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
   [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
   // Returns the number of bytes of requests and replies that this object buffers.
   [[nodiscard]] std::size_t held() const {
-    return requests_.size() + to_leader_.size() + to_client_.size() + partial_.size() + sent_.memory() +
+    return requests_.size() + link_.output.size() + to_client_.size() + link_.partial.size() + sent_.memory() +
            answered_.memory();
   }
   // Returns true if the client's connection must be closed once `to_client` has been written.
@@ -99,19 +99,19 @@ class ProxiedConnection {
   // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
   // disconnect the client.
   void closed();
-  [[nodiscard]] std::string& to_leader() { return to_leader_; }
+  [[nodiscard]] std::string& to_leader() { return link_.output; }
   // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
   // `open` returns true if the node has accepted the handshake. `term` returns that leader's term, or 0 if unknown.
-  [[nodiscard]] bool open() const { return open_; }
+  [[nodiscard]] bool open() const { return link_.open; }
   // Returns true while the next leader has yet to say which writes of the previous session have run.
-  [[nodiscard]] bool awaits_outcome() const { return !in_doubt_.empty(); }
-  [[nodiscard]] std::uint64_t term() const { return open_ ? handshake_.term() : 0; }
+  [[nodiscard]] bool awaits_outcome() const { return !abandoned_.empty(); }
+  [[nodiscard]] std::uint64_t term() const { return link_.open ? handshake_.term() : 0; }
   // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
-  [[nodiscard]] bool settling() const { return settled_ > 0 || successor_.has_value(); }
+  [[nodiscard]] bool settling() const { return link_.settled > 0 || link_.successor.has_value(); }
   // Returns true if the node has announced a leadership transfer, and so is expected to answer all requests.
-  [[nodiscard]] bool transferring() const { return transferring_; }
+  [[nodiscard]] bool transferring() const { return link_.transferring; }
   // Returns true if the proxy could drop its connection to the leader now without giving the client an error or
   // disconnecting it.
   [[nodiscard]] bool can_move() const;
@@ -140,7 +140,7 @@ class ProxiedConnection {
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
   // Sends the next reads over the client's own connection, so that the leader does not close that connection as idle.
-  void use_own_connection() { may_share_ = false; }
+  void use_own_connection() { link_.may_share = false; }
 
   // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of `to_client`.
   struct Output {
@@ -180,13 +180,12 @@ class ProxiedConnection {
   // Returns true if the leader has reported that the oldest request has blocked.
   [[nodiscard]] bool blocked() const { return oldest_.blocked; }
   [[nodiscard]] const IdResends& id_resends() const { return ids_; }
-  [[nodiscard]] std::size_t unsent() const { return to_leader_.size() + requests_.size() - parsed_ - ahead_; }
+  [[nodiscard]] std::size_t unsent() const { return link_.output.size() + requests_.size() - parsed_ - link_.ahead; }
 
  private:
   using Arguments = std::span<const std::string_view>;
   using Step = ConnectionState::Step;
   using Request = SentRequest;
-  using Outcome = SentRequest::Outcome;
 
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
@@ -199,6 +198,28 @@ class ProxiedConnection {
     std::uint64_t doubted_ms = 0;
   };
 
+  // The state of the connection to one node. It is discarded when the proxy leaves that node.
+  struct Link {
+    bool open = false;
+    bool transferring = false;
+    bool may_share = false;                // the next reads may use a shared connection (see note_own_reply)
+    std::optional<std::string> successor;  // the next leader, once the node has named it in a note
+
+    resp::RequestParser parser = resp::RequestParser::without_limits();
+    std::string output;
+    std::deque<Step> steps;      // sent and unanswered requests that restore the connection's state
+    std::size_t ahead = 0;       // bytes of the next, incomplete request that have already been sent
+    bool held_back = false;      // the session keeps the next complete request from being sent
+    bool awaits_stream = false;  // the newest request is SYNC or PSYNC
+    bool raw = false;            // the client's bytes are passed on unparsed: after a protocol error, and for a replica
+
+    resp::ReplyScanner scanner;
+    std::string partial;  // the beginning of an incomplete reply
+    // Without a session: the number of requests at the front of `queue_` whose outcome is known. The first was refused.
+    std::size_t settled = 0;
+  };
+
+  [[nodiscard]] std::string_view unanswered() const { return std::string_view(requests_).substr(done_); }
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
@@ -213,6 +234,7 @@ class ProxiedConnection {
   [[nodiscard]] bool answer_front(std::string_view reply);
   void push(std::string_view message);
   void end_output(Output::Kind kind);
+  void rewind();
   void drop_answered();
   void check_invariants() const;
 
@@ -221,33 +243,32 @@ class ProxiedConnection {
 
   void on_handshake_reply(std::string_view reply);
   void rebuild();
+  void send_step(Step step);
   void on_step_reply(std::string_view reply);
   void finish_rebuild();
   void on_note(const Note& note);
-  void settle(Request& request, std::string_view reply);
+  void on_refusal(std::string_view reply);
   void note_leader(std::string_view refusal);
   [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }
   [[nodiscard]] bool ends_with_leader() const;
   void leave_leader();
   void on_outcome(std::string_view reply);
-  void answer_settled();
+  void answer_abandoned();
   void answer_whole(std::string_view reply);
   void answer_unsent(std::string_view refusal);
+
+  void settle(Request& request, std::string_view reply);
+  [[nodiscard]] bool resends_by_id(const Request& request) const;
 
   std::uint64_t now_ms_ = 0;
   std::uint64_t input_ms_ = 0;  // when the client last sent something
   bool half_closed_ = false;
   bool gave_up_ = false;  // the client waited for a reply before it half-closed
   bool over_ = false;
-  bool raw_ = false;      // the client's bytes are passed on unparsed: after a protocol error, and for a replica
   bool streams_ = false;  // the node's bytes are a replication stream, and are passed on unparsed
 
-  // The connection to a node.
   Handshake handshake_;
-  bool open_ = false;
-  std::deque<Step> steps_;  // sent and unanswered requests that restore the connection's state
-  bool transferring_ = false;
-  std::optional<std::string> successor_;  // the next leader, once the node has named it in a note
+  Link link_;
   std::uint64_t last_input_ms_ = 0;
 
   // The search for the next leader.
@@ -262,37 +283,27 @@ class ProxiedConnection {
   std::string requests_;    // the client's requests: answered ones, then sent ones, then unparsed input
   std::size_t done_ = 0;    // bytes at the front of `requests_` that have been answered
   std::size_t parsed_ = 0;  // bytes at the front of `requests_` that have been sent as complete requests
-  std::size_t ahead_ = 0;   // bytes of the next, incomplete request that have already been sent
   std::deque<Request> queue_;
-  // The number of requests at the front of `queue_` whose outcome is known. The first of them was refused.
-  std::size_t settled_ = 0;
   Oldest oldest_;
   WriteSession session_;
   IdResends ids_;
-  bool held_back_ = false;  // the session keeps the next complete request from being sent
   // The previous leader's queue, until the next one has said which of its requests have run.
-  std::deque<Request> in_doubt_;
-  resp::RequestParser parser_ = resp::RequestParser::without_limits();
+  std::deque<Request> abandoned_;
   ConnectionState sent_;      // the connection's state if all sent requests succeed
   ConnectionState answered_;  // the connection's state after the answered requests
   // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
   bool sent_is_stale_ = false;
-  bool awaits_stream_ = false;  // the newest request is SYNC or PSYNC
 
   ReadCarrier* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
-  bool may_share_ = false;               // the next reads may use a shared connection (see note_own_reply)
   Step login_;
 
-  resp::ReplyScanner scanner_;
   ReplyMatcher matcher_;
-  std::string partial_;   // the beginning of an incomplete reply
   bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered
   bool passing_shown_ = false;
 
   std::uint64_t bytes_in_ = 0;
   std::uint64_t bytes_in_when_read_ = 0;
   std::string to_client_;
-  std::string to_leader_;
   std::uint64_t awaits_router_until_ms_ = 0;
   bool routed_ = false;
   bool misrouted_ = false;     // a request was for another shard, and the router has not resumed the connection since

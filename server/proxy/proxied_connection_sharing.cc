@@ -24,26 +24,28 @@ constexpr std::uint64_t kStateSilenceMax_ms = 4000;
 // Allows shared reads once a short reply on the client's own connection shows that the leader permits its reads.
 void ProxiedConnection::note_own_reply(const Request& request, std::string_view reply) {
   if (!request.quick_read) return;
-  may_share_ =
+  link_.may_share =
       reply.front() != '-' && reply.front() != '|' && reply.size() <= kShortReplyMax && answered_.reads_plainly();
-  if (!may_share_ || !login_.request.empty()) return;
+  if (!link_.may_share || !login_.request.empty()) return;
   login_ = answered_.login();
   login_.request.insert(0, handshake_.basic_request() + handshake_.shared_request());
   login_.replies += handshake_.sends_address() ? 2U : 1U;
 }
 
 bool ProxiedConnection::may_share_reads() const {
-  if (!may_share_ || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send()) return false;
-  if (raw_ || handshake_.is_first_release() || half_closed_ || ahead_ > 0 || passing_ || to_client_.size() > kWholeMax)
+  if (!link_.may_share || login_.request.empty() || queue_.empty() || queue_.size() > kSharedReadsMax || !may_send())
     return false;
-  const bool none_has_left = to_leader_.size() == parsed_ - done_;
-  return none_has_left && to_leader_.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
+  if (link_.raw || handshake_.is_first_release() || half_closed_ || link_.ahead > 0 || passing_ ||
+      to_client_.size() > kWholeMax)
+    return false;
+  const bool none_has_left = link_.output.size() == parsed_ - done_;
+  return none_has_left && link_.output.size() <= kSharedBytesMax && std::ranges::all_of(queue_, &Request::quick_read);
 }
 
 std::size_t ProxiedConnection::share_reads(ReadCarrier& shared_reads) {
   ensure(shared_reads_ == nullptr && !queue_.empty(), "reads are given to one shared connection at a time");
   shared_reads_ = &shared_reads;
-  to_leader_.clear();
+  link_.output.clear();
   return queue_.size();
 }
 
@@ -59,8 +61,8 @@ void ProxiedConnection::answer_shared_read(std::string_view reply) {
 
 void ProxiedConnection::unshare_reads() {
   shared_reads_ = nullptr;
-  may_share_ = false;
-  to_leader_.assign(requests_, done_, parsed_ - done_);
+  link_.may_share = false;
+  link_.output.assign(requests_, done_, parsed_ - done_);
 }
 
 void ProxiedConnection::leave_shared_reads() {
@@ -71,8 +73,8 @@ void ProxiedConnection::leave_shared_reads() {
 
 // The router could otherwise answer a client that its own leader does not list yet, and that CLIENT KILL would miss.
 bool ProxiedConnection::can_hand_over() const {
-  if (awaits_router() && !(open_ && steps_.empty())) return false;
-  return queue_.empty() && in_doubt_.empty() && ahead_ == 0 && !raw_ && !passing_ && !over_ && !half_closed_;
+  if (awaits_router() && !(link_.open && link_.steps.empty())) return false;
+  return queue_.empty() && abandoned_.empty() && link_.ahead == 0 && !link_.raw && !passing_ && !over_ && !half_closed_;
 }
 
 ProxiedConnection::Handover ProxiedConnection::hand_over() {
@@ -85,7 +87,7 @@ ProxiedConnection::Handover ProxiedConnection::hand_over() {
   sent_ = answered_;
   requests_.clear();
   done_ = parsed_ = 0;
-  parser_ = resp::RequestParser::without_limits();
+  link_.parser = resp::RequestParser::without_limits();
   oldest_ = {};
   awaits_router_until_ms_ = 0;
   routed_ = true;
@@ -98,7 +100,7 @@ void ProxiedConnection::belong_to(const ProxiedConnection& first) {
 }
 
 void ProxiedConnection::assume_login(const ConnectionState& state) {
-  ensure(!open_, "an open connection changes its state by requests");
+  ensure(!link_.open, "an open connection changes its state by requests");
   answered_.copy_login(state);
   sent_ = answered_;
   login_.request.clear();
@@ -106,11 +108,11 @@ void ProxiedConnection::assume_login(const ConnectionState& state) {
 
 bool ProxiedConnection::defer_state_if_silent() {
   if (over_ || planted::is(planted::Bug::kSubscriberNeedsAllShards)) return false;
-  if (open_ && now_ms_ >= std::max(input_ms_, last_input_ms_) + kStateSilenceMax_ms && can_move()) lost();
-  if (open_ || over_ || (!defers_state_ && now_ms_ < input_ms_ + kStateWaitMax_ms)) return false;
+  if (link_.open && now_ms_ >= std::max(input_ms_, last_input_ms_) + kStateSilenceMax_ms && can_move()) lost();
+  if (link_.open || over_ || (!defers_state_ && now_ms_ < input_ms_ + kStateWaitMax_ms)) return false;
   answered_.defer();
   auto parser = resp::RequestParser::without_limits();
-  while (begins_with_request(parser, std::string_view(requests_).substr(done_))) {
+  while (begins_with_request(parser, unanswered())) {
     answered_.apply(*commands::find_command(parser.arguments()), parser.arguments());
     done_ += parser.consumed();
   }

@@ -58,7 +58,7 @@ bool is_relied_on(const commands::Command& command) {
 }
 
 bool is_error_without_effect(const commands::Command& command, std::string_view reply) {
-  if (reply.front() != '-' || reply.starts_with("-INDOUBT ") || commands::is_script_call(command)) return false;
+  if (reply.front() != '-' || is_in_doubt(reply) || commands::is_script_call(command)) return false;
   return &command != &kUnknownCommand || reply.starts_with("-ERR unknown ") ||
          reply.starts_with("-ERR wrong number ") || reply.starts_with("-EXECABORT ");
 }

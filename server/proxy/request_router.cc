@@ -37,6 +37,10 @@ bool runs_alone(const RequestGroup& group) {
   return group.spans_shards || commands::may_block(*group.command);
 }
 
+bool is_refused(const RequestGroup& group) {
+  return std::ranges::any_of(group.replies, is_misrouted);
+}
+
 void answer_with(RequestGroup& group, std::string_view reply) {
   group.replies.back() = reply;
   group.progress = RequestGroup::Progress::kAnswered;
@@ -282,9 +286,6 @@ bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
 void RequestRouter::send(RequestGroup& group, ShardId shard) {
   ensure(group.progress == Progress::kWaiting, "a group is sent again only after its replies have been examined");
   ensure(exclusive_ == nullptr && !misrouted_, "no group overtakes an exclusive or a refused one");
-  const ProxiedConnection& connection = connections_.connection(shard);
-  const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};
-  ids_.sending(group, position, routes_, connection.id_resends(), now_ms_);
   const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
   const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
   group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;
@@ -299,11 +300,8 @@ void RequestRouter::send(RequestGroup& group, ShardId shard) {
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
   if (repeats_preparation && preparation_writes_) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
+  send_id(group);
   ++in_flight_;
-  if (!group.id.request.empty()) {
-    ++group.replies_to_skip;
-    connections_.send(shard, group, group.id.request, 1);
-  }
   const std::size_t count = (repeats_preparation ? group.preparation.replies : 0) + group.count;
   if (repeats_preparation) {
     connections_.send(shard, group, scripts_.prepare(group.preparation.request + group.bytes, shard), count);
@@ -356,9 +354,7 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
   }
   group.progress = Progress::kAnswered;
   --in_flight_;
-  if (group.id.request.empty() || !ids_.answered(group, connections_.connection(shard).id_resends(), now_ms_)) return;
-  group.progress = Progress::kWaiting;
-  next_ = 0;
+  if (!group.id.request.empty()) resend_if_id_is_refused(group);
 }
 
 void RequestRouter::finish_exclusive() {
@@ -377,31 +373,22 @@ void RequestRouter::finish_exclusive() {
 }
 
 // Decides about the refused groups, once all others are answered. Groups after a refused one on the same shard have
-// normally been refused too, or have only read, and are sent again with it. A write among them can have run only if the
-// shard's leader has changed in between. The refused group then fails, because it must not take effect after that
-// write. The error of a resent write is final too, because later writes may have run before the leader changed.
+// been refused too, or have only read, and are sent again with it. The error of a write that was resent under an id is
+// final, because later writes may have run before the leader changed.
 void RequestRouter::reroute() {
   misrouted_ = false;
   next_ = 0;
-  const auto refused = [](const RequestGroup& group) { return std::ranges::any_of(group.replies, is_misrouted); };
-  const auto has_written = [&](const RequestGroup& group) {
-    return group.may_write && !refused(group) && !is_error_without_effect(*group.command, group.replies.back());
-  };
   if (exclusive_ != nullptr && batch_.is(*exclusive_)) {
     connections_.resume(exclusive_->shard);
     return;
   }
-  std::map<ShardId, std::size_t> after_last_write;
-  for (std::size_t i = 0; i < groups_.size(); ++i) {
-    if (groups_[i].progress == Progress::kAnswered && has_written(groups_[i]))
-      after_last_write[groups_[i].shard] = i + 1;
-  }
+  std::map<ShardId, std::size_t> overtaken_until = ends_of_writes();
   std::set<ShardId> refusing;
   for (std::size_t i = 0; i < groups_.size(); ++i) {
     RequestGroup& group = groups_[i];
     if (group.progress != Progress::kAnswered) continue;
-    const bool overtaken = i < after_last_write[group.shard];
-    if (refused(group)) {
+    const bool overtaken = i < overtaken_until[group.shard];
+    if (is_refused(group)) {
       if (refusing.insert(group.shard).second) connections_.resume(group.shard);
       redirect(group, overtaken);
     } else if (refusing.contains(group.shard) && !overtaken && !group.id.may_have_run) {
@@ -442,7 +429,7 @@ void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
 void RequestRouter::deliver() {
   if (connections_.syncing() && !connections_.failed()) return;
   while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
-    if (misrouted_ && std::ranges::any_of(groups_.front().replies, is_misrouted)) break;
+    if (misrouted_ && is_refused(groups_.front())) break;
     WriteIds::conclude(groups_.front());
     if (!replies_.write(groups_.front())) over_ = true;
     group_bytes_ -= groups_.front().size;
@@ -452,6 +439,34 @@ void RequestRouter::deliver() {
   // An invalidation must not overtake the reply that it invalidates.
   const auto is_answered = [](const RequestGroup& group) { return group.progress == Progress::kAnswered; };
   if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
+}
+
+// ---- Shards below feature level 4
+
+void RequestRouter::send_id(RequestGroup& group) {
+  const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};
+  ids_.sending(group, position, routes_, connections_.connection(group.shard).id_resends(), now_ms_);
+  if (group.id.request.empty()) return;
+  ++group.replies_to_skip;
+  connections_.send(group.shard, group, group.id.request, 1);
+}
+
+void RequestRouter::resend_if_id_is_refused(RequestGroup& group) {
+  if (!ids_.answered(group, connections_.connection(group.shard).id_resends(), now_ms_)) return;
+  group.progress = Progress::kWaiting;
+  next_ = 0;
+}
+
+// Returns for each shard the position after the last group that has written. The next leader of an earlier release is
+// not told of a refusal, and runs the writes that follow it. The refused group then fails, to keep the order.
+std::map<ShardId, std::size_t> RequestRouter::ends_of_writes() const {
+  std::map<ShardId, std::size_t> ends;
+  for (std::size_t i = 0; i < groups_.size(); ++i) {
+    const RequestGroup& group = groups_[i];
+    if (group.progress != Progress::kAnswered || !group.may_write || is_refused(group)) continue;
+    if (!is_error_without_effect(*group.command, group.replies.back())) ends[group.shard] = i + 1;
+  }
+  return ends;
 }
 
 }  // namespace redraft::proxy

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -68,6 +69,10 @@ class RequestRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool awaits_change_of_users();
   void close_if_finished();
   void check_invariants() const;
+
+  void send_id(RequestGroup& group);
+  void resend_if_id_is_refused(RequestGroup& group);
+  [[nodiscard]] std::map<ShardId, std::size_t> ends_of_writes() const;
 
   ProxiedConnection& own_;
   ShardDirectory& routes_;

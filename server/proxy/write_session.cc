@@ -36,7 +36,7 @@ void WriteSession::on_step_reply(std::string_view reply) {
   answered_ = take_number(reply);
   leader_renames_ = take_number(reply) != 0;
   active_ = term_ != 0 && offered_;
-  new_read_ = new_write_ = writes_until_ = unconfirmed_bytes_ = 0;
+  new_read_ = write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
   recent_reply_ = kFirstReplyBytes;
 }
 
@@ -45,9 +45,9 @@ std::string WriteSession::outcome_request() const {
       {"CLIENT", "PROXIED", "OUTCOME", std::to_string(term_), std::to_string(connection_), std::to_string(answered_)});
 }
 
-void WriteSession::end() {
-  must_end_ = must_end_ || (offered_ && wanted_);
-  wanted_ = offered_ = active_ = needs_begin_ = false;
+bool WriteSession::end() {
+  active_ = needs_begin_ = false;
+  return std::exchange(wanted_, false) && std::exchange(offered_, false);
 }
 
 // ---- Requests
@@ -62,13 +62,11 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const
     // A read of several shards is never logged.
     return routed && command.range.last != command.range.first ? Kind::kRepeatable : Kind::kRead;
   }
-  if (command.id == kExec)
-    return state.transaction_writes() && !state.discards_exec() ? Kind::kLogged : Kind::kRepeatable;
+  if (command.id == kExec) return state.exec_writes() ? Kind::kLogged : Kind::kRepeatable;
   if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
   // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.
   if (&command == &kUnknownCommand) return leader_renames_ ? Kind::kUnrecorded : Kind::kLogged;
-  if (command.id == kQuit) return Kind::kUnrecorded;  // the leader ends the session
-  if (is_repeatable(command)) return Kind::kRepeatable;
+  if (is_repeatable(command) && command.id != kQuit) return Kind::kRepeatable;  // QUIT ends the session
   const bool is_logged = command.where == commands::Where::kLeader && !command.is(commands::kAdmin) &&
                          command.id != kMigrate && command.id != kFtCursorRead &&
                          !(routed && (command.categories & commands::kSearchCategory) != 0);
@@ -82,7 +80,7 @@ bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
   const std::uint64_t number = answered_ + in_flight + 1;
   if (kind == Kind::kLogged) {
     if (unrecoverable_ > answered_) return false;
-    new_write_ = number;
+    write_ = number;
     if (in_flight > 0 && (in_flight >= kInFlightMax || in_flight * recent_reply_ > kStoredBytesMax)) return false;
   } else if (kind == Kind::kRead && !is_begun) {
     new_read_ = number;
@@ -94,23 +92,18 @@ bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
   return true;
 }
 
-void WriteSession::answered(const commands::Command& command, std::string_view reply) {
-  ++answered_;
-  const bool may_be_stored = !command.is(commands::kReadonly) || answered_ <= writes_until_ || reply.starts_with('-');
+void WriteSession::answered(std::string_view reply) {
+  const bool may_be_stored = ++answered_ <= write_ || reply.starts_with('-');
   unconfirmed_bytes_ += kBytesPerReply + (may_be_stored ? reply.size() : 0);
   recent_reply_ = std::max(reply.size(), recent_reply_ - recent_reply_ / 8);
 }
 
 std::string WriteSession::take_preface() {
-  if (std::exchange(must_end_, false)) return resp::encode_request({"CLIENT", "PROXIED", "END"});
   if (!active_) return {};
-  const bool logs_reads = new_read_ != 0 && new_write_ != 0;
-  const bool confirms = unconfirmed_bytes_ > (new_write_ != 0 ? 0 : kUnconfirmedBytesMax);
-  const std::uint64_t writes_until = std::exchange(new_write_, 0);
-  writes_until_ = std::max(writes_until_, writes_until);
+  const std::uint64_t writes_until = std::exchange(prefaced_write_, write_) != write_ ? write_ : 0;
   if (new_read_ > writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
-  new_read_ = 0;
-  if (!logs_reads && !confirms) return {};
+  const bool logs_reads = std::exchange(new_read_, 0) != 0 && writes_until != 0;
+  if (!logs_reads && unconfirmed_bytes_ <= (writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
   unconfirmed_bytes_ = 0;
   return resp::encode_request({"CLIENT", "PROXIED", "SEEN", std::to_string(answered_), std::to_string(writes_until)});
 }

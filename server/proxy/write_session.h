@@ -24,6 +24,8 @@ class WriteSession {
     kUnrecorded,   // it has an effect of which the session knows nothing, or there is no session
   };
 
+  static constexpr std::string_view kEndRequest = "*3\r\n$6\r\nCLIENT\r\n$7\r\nPROXIED\r\n$3\r\nEND\r\n";
+
   // ---- Beginning and ending
   // Call it when the connection's state has been sent to a leader. `offered` is true if that leader knows sessions.
   void connected(bool offered) { offered_ = needs_begin_ = offered; }
@@ -40,11 +42,11 @@ class WriteSession {
   void on_step_reply(std::string_view reply);
   [[nodiscard]] bool active() const { return active_; }
   // Call it when the connection to the leader ends.
-  void leave() { offered_ = active_ = needs_begin_ = must_end_ = false; }
+  void leave() { offered_ = active_ = needs_begin_ = false; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
   [[nodiscard]] std::string outcome_request() const;
-  // Gives the session up, because the client has gone.
-  void end();
+  // Gives the session up, because the client has gone. Returns true if the leader is to be sent kEndRequest.
+  [[nodiscard]] bool end();
 
   // ---- Requests
   // `state` is the connection's state before the request. `routed` is true with several shards.
@@ -52,7 +54,7 @@ class WriteSession {
   // Returns false if the next request must wait for replies, and otherwise counts it as sent. `is_begun` is true if the
   // leader has the beginning of the request already, so that no preface can precede it.
   [[nodiscard]] bool admit(Kind kind, std::size_t in_flight, bool is_begun);
-  void answered(const commands::Command& command, std::string_view reply);
+  void answered(std::string_view reply);
   // Returns what the leader must get before the requests that were admitted since the last call, or an empty string.
   [[nodiscard]] std::string take_preface();
 
@@ -61,7 +63,6 @@ class WriteSession {
   bool offered_ = false;
   bool active_ = false;
   bool needs_begin_ = false;
-  bool must_end_ = false;  // the leader has yet to be told
   bool leader_renames_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one
   std::uint64_t connection_ = 0;
@@ -70,8 +71,8 @@ class WriteSession {
   std::uint64_t answered_ = 0;
   std::uint64_t unrecoverable_ = 0;  // the newest whose reply the session would lack
   std::uint64_t new_read_ = 0;       // the newest simple read since the last preface
-  std::uint64_t new_write_ = 0;      // the newest logged request since then
-  std::uint64_t writes_until_ = 0;   // the newest logged request before then
+  std::uint64_t write_ = 0;          // the newest logged request
+  std::uint64_t prefaced_write_ = 0;  // the same at the last preface
   std::uint64_t recorded_ = 0;       // the newest that is not kUnrecorded
 
   std::size_t unconfirmed_bytes_ = 0;  // an estimate of what the leader holds until the next preface

@@ -432,6 +432,64 @@ TEST_F(ProxiedConnectionTest, ReadsAreNotSharedWhereTheConnectionMatters) {
   EXPECT_FALSE(shares_after({"MULTI"}));
 }
 
+class SessionTest : public ProxiedConnectionTest {
+ protected:
+  static constexpr std::string_view kHandshake = "+7 281474976710656 1 0 1\r\n";
+
+  void SetUp() override {
+    proxied_.connected();
+    proxied_.from_leader(kHandshake);
+    proxied_.from_leader("+SESSION 7 1 1 0\r\n");
+    ask({"INCR", "x"});
+    ask({"INCR", "y"});
+  }
+  // Returns the first requests for the next leader.
+  std::string reconnect() {
+    EXPECT_TRUE(proxied_.wants_another());
+    proxied_.connected();
+    proxied_.to_leader().clear();
+    proxied_.from_leader(kHandshake);
+    return std::exchange(proxied_.to_leader(), {});
+  }
+};
+
+TEST_F(SessionTest, ARedirectMovesThePipelineWithoutWaitingForItsOtherReplies) {
+  proxied_.from_leader("-MOVED 0 b:1\r\n");
+  EXPECT_EQ(proxied_.leader(), "b:1");
+  EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "SESSION", "1", "7", "1", "0"}));
+  proxied_.from_leader("+SESSION 8 1 1 0\r\n");
+  EXPECT_TRUE(
+      proxied_.to_leader().ends_with(resp::encode_request({"INCR", "x"}) + resp::encode_request({"INCR", "y"})));
+  EXPECT_EQ(proxied_.to_client(), "");
+}
+
+TEST_F(SessionTest, ARedirectedPipelineIsNotInDoubtWithoutALeader) {
+  proxied_.from_leader("-CLUSTERDOWN The cluster is down\r\n");
+  proxied_.give_up("nobody");
+  EXPECT_EQ(proxied_.to_client(), "-CLUSTERDOWN nobody\r\n-CLUSTERDOWN nobody\r\n");
+}
+
+TEST_F(SessionTest, AfterAnyOtherRefusalTheNextLeaderTellsWhatHasRun) {
+  for (const std::string_view refusal : {"-INDOUBT outcome unknown\r\n", "|0\r\n-MISROUTED 5 2\r\n"}) {
+    restart();
+    SetUp();
+    proxied_.from_leader(refusal);
+    EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "OUTCOME", "7", "1", "1"}));
+    proxied_.from_leader(resp::encode_request({"-ERR a\r\n", ":2\r\n"}));
+    EXPECT_EQ(proxied_.to_client(), "-ERR a\r\n:2\r\n");
+  }
+}
+
+// A script can return any error.
+TEST_F(SessionTest, ASecondInDoubtInOneTermIsTheCommandsOwnReply) {
+  proxied_.from_leader("-INDOUBT by the script\r\n");
+  static_cast<void>(reconnect());
+  proxied_.from_leader("*0\r\n");
+  proxied_.from_leader("+SESSION 7 2 1 0\r\n");
+  proxied_.from_leader("-INDOUBT by the script\r\n:1\r\n");
+  EXPECT_EQ(proxied_.to_client(), "-INDOUBT by the script\r\n:1\r\n");
+}
+
 // Leaders refuse requests, fail and come back at arbitrary moments.
 TEST_F(ProxiedConnectionTest, NoCommandIsLostDuplicatedOrReordered) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {

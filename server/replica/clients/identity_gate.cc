@@ -54,16 +54,22 @@ bool IdentityGate::must_wait() const {
   return group_.leading() ? !knows_its_place() || fence_.in_doubt() : group_.leader_known() && !knows_its_place();
 }
 
+// A proxy takes this error for a redirect, and with a session it relies on no later request running.
+bool IdentityGate::refuse(Session& session, const commands::Command& command, std::string_view why) {
+  if (session.proxy.session != nullptr) session.proxy.redirected = true;
+  return refusals_.refuse(session, &command, "CLUSTERDOWN " + std::string(why));
+}
+
 std::optional<bool> IdentityGate::admit(Session& session, const commands::Command& command,
                                         std::span<const std::string_view> arguments) {
   if (fence_.refuses_data() && is_refused_behind_fence(session, command)) {
-    return refusals_.refuse(session, &command, "CLUSTERDOWN " + fence_.explanation());
+    return refuse(session, command, fence_.explanation());
   }
   if (bootstrap_.waits() && is_refused_behind_fence(session, command)) {
-    return refusals_.refuse(session, &command, "CLUSTERDOWN " + std::string(Bootstrap::kWaitingReason));
+    return refuse(session, command, Bootstrap::kWaitingReason);
   }
   if (command.has(commands::kAssignsSlots) && !knows_its_place() && !must_wait()) {
-    return refusals_.refuse(session, &command, "CLUSTERDOWN The group of this node has not elected its first leader");
+    return refuse(session, command, "The group of this node has not elected its first leader");
   }
   const bool uses_data = command.where == commands::Where::kLeader || command.id == commands::CommandId::kExec;
   const bool is_doubted = uses_data && fence_.in_doubt() && group_.leading();

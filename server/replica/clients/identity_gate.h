@@ -34,6 +34,7 @@ class IdentityGate {
  private:
   [[nodiscard]] bool knows_its_place() const;
   [[nodiscard]] bool must_wait() const;
+  [[nodiscard]] bool refuse(Session& session, const commands::Command& command, std::string_view why);
 
   Group& group_;
   const Fence& fence_;
