@@ -125,11 +125,10 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   proxied_.use_own_connection();
   proxied_.send_requests();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
-  // This process's node may have become the leader and then busy before it could say so. It keeps the last leader of
-  // another shard when that shard has none, so that does not count.
-  const bool at_leader = shard_ == kOwnShard && upstream_.leader && upstream_.leader->is_at(dial_.leader());
-  const bool at_busy_node = upstream_.node_is_busy && dial_.leader().empty();
-  if (leader_ != nullptr && (at_leader || at_busy_node)) leaderless_ms_ += elapsed_ms;
+  // Nor does the time in which this process's node is too busy to say who leads: it may be the leader itself, even if a
+  // redirect has led to its public address. It keeps the last leader of another shard when that shard has none.
+  const bool at_leader = leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader());
+  if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {

@@ -69,11 +69,11 @@ class WriteSession {
 
   // The numbers of requests.
   std::uint64_t answered_ = 0;
-  std::uint64_t unrecoverable_ = 0;  // the newest whose reply the session would lack
-  std::uint64_t new_read_ = 0;       // the newest simple read since the last preface
-  std::uint64_t write_ = 0;          // the newest logged request
+  std::uint64_t unrecoverable_ = 0;   // the newest whose reply the session would lack
+  std::uint64_t new_read_ = 0;        // the newest simple read since the last preface
+  std::uint64_t write_ = 0;           // the newest logged request
   std::uint64_t prefaced_write_ = 0;  // the same at the last preface
-  std::uint64_t recorded_ = 0;       // the newest that is not kUnrecorded
+  std::uint64_t recorded_ = 0;        // the newest that is not kUnrecorded
 
   std::size_t unconfirmed_bytes_ = 0;  // an estimate of what the leader holds until the next preface
   std::size_t recent_reply_ = 0;       // the size of the largest recent reply
