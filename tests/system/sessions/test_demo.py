@@ -41,8 +41,10 @@ class Demo(unittest.TestCase):
                               text=True, timeout=300)
 
     def start_demo(self, *words):
-        demo = self.enterContext(subprocess.Popen([self.root / "quickstart", "demo", *words], stdout=subprocess.PIPE,
-                                                  stderr=subprocess.STDOUT, text=True, start_new_session=True))
+        # A shell ignores SIGINT for its background jobs, and the demo would inherit that.
+        command = ["env", "--default-signal=INT", self.root / "quickstart", "demo", *words]
+        demo = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                                  start_new_session=True))
         self.addCleanup(demo.terminate)
         return demo
 
