@@ -53,6 +53,7 @@ ON_ONE_SHARD = {
     "a transaction with a command for all shards": names("transactions", "FLUSHALL, RENAME and expiry inside MULTI"),
     "rights and memory between MULTI and EXEC": names("acl", "Rights that change between MULTI and EXEC")
     | names("maxmemory", "Transactions without memory"),
+    "RENAME across shards needs memory": names("maxmemory", "What frees memory or only reads goes on"),
     "pub/sub in a transaction": names("pubsub", "Inside MULTI", "PUBLISH in MULTI reaches subscribers"),
     "the events of different shards arrive in any order": names("pubsub", "Keyspace events"),
     "MIGRATE across shards": names("serialization", "MIGRATE where nobody listens, and what is no MIGRATE"),
