@@ -432,10 +432,13 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     BorrowedKeys borrowed(store, context.surroundings, state_.breather());
     for (const auto& [shard, part] : attempts_.at(id).parts) {
       if (shard == id.shard) continue;
-      if (!request.plan.split && !borrowed.borrow(part.request.keys, part.answer->data, part.answer->shift_ms)) {
+      // Only its owner may see a key expire. The shift is an estimate, so the key may live longer there than here.
+      const ShardStep& read = *part.answer;
+      if (!request.plan.split && (any_expires_by(read.watched, context.clock_ms, read.shift_ms) ||
+                                  !borrowed.borrow(part.request.keys, read.data, read.shift_ms))) {
         return handle_refusal(session, request, StepOutcome::kChanged);
       }
-      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .last = true, .watched = part.answer->watched};
+      confirmations[shard] = {.type = ShardStep::Type::kConfirm, .last = true, .watched = read.watched};
     }
     store.begin_read(context.clock_ms);
     try {

@@ -1,5 +1,7 @@
 #include "server/replica/shards/commit/fetched_values.h"
 
+#include <utility>
+
 #include "server/commands/key_transfer.h"
 #include "server/commands/watch.h"
 #include "server/replica/group/group.h"
@@ -128,6 +130,16 @@ std::string describe_for_watch(const store::Store& store, std::span<const std::s
                    std::span(&key, 1));
   }
   return watched;
+}
+
+bool any_expires_by(std::string_view watched, std::uint64_t clock_ms, std::int64_t shift_ms) {
+  CommandReader reader(watched);
+  std::vector<std::string_view> key;
+  const std::int64_t limit_ms = static_cast<std::int64_t>(clock_ms) - shift_ms;
+  for (CommandHeader header; reader.next(header, key);) {
+    if (header.details[1] != 0 && std::cmp_less_equal(header.details[1], limit_ms)) return true;
+  }
+  return false;
 }
 
 }  // namespace redraft::replica

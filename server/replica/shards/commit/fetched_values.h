@@ -42,5 +42,7 @@ void run_read_share(commands::Context& context, std::string_view share, PoisonRe
 // Encodes the present state of `keys` as WATCH sees it at `clock_ms`, in the form of a logged EXEC.
 [[nodiscard]] std::string describe_for_watch(const store::Store& store, std::span<const std::string> keys,
                                              std::uint32_t db, std::uint64_t clock_ms, std::uint64_t index);
+// Returns true if a key of that description expires at or before `clock_ms`, once `shift_ms` is added to its time.
+[[nodiscard]] bool any_expires_by(std::string_view watched, std::uint64_t clock_ms, std::int64_t shift_ms);
 
 }  // namespace redraft::replica
