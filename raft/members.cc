@@ -73,11 +73,11 @@ void Raft::hand_over_at_leaving() {
   check_transfer();
 }
 
-bool Raft::hears(NodeId node) const {
+bool Raft::hears_within(NodeId node, std::uint32_t ticks) const {
   if (node == config_.id) return true;
   for (const Progress& progress : progress_) {
     if (progress.node != node) continue;
-    return progress.heard_at_tick != 0 && now_ticks_ + 1 - progress.heard_at_tick <= config_.election_timeout_ticks;
+    return progress.heard_at_tick != 0 && now_ticks_ + 1 - progress.heard_at_tick <= ticks;
   }
   return false;
 }

@@ -57,7 +57,8 @@ class Raft {
   // Of every other member; only while leading, otherwise empty.
   [[nodiscard]] const std::vector<Progress>& progress() const { return progress_; }
   // While leading: whether the node was heard of within the last election timeout. Itself always.
-  [[nodiscard]] bool hears(NodeId node) const;
+  [[nodiscard]] bool hears(NodeId node) const { return hears_within(node, config_.election_timeout_ticks); }
+  [[nodiscard]] bool hears_within(NodeId node, std::uint32_t ticks) const;
   // The newest configuration that is known committed.
   [[nodiscard]] const Configuration& committed_configuration() const {
     return configurations_.in_force_at(commit_index_);

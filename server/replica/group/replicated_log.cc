@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "raft/quorum.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -26,6 +27,13 @@ bool is_follower_keepalive(const raft::Input& input) {
   const auto* received = std::get_if<raft::Receive>(&input);
   const auto* reply = received != nullptr ? std::get_if<raft::RoundReply>(&received->envelope.message) : nullptr;
   return reply != nullptr && reply->round == 0;
+}
+
+// Returns true if a quorum has answered this leader lately. The period is shorter than `kStalledAfter_us`, so that
+// silent followers are noticed before their disks are suspected.
+bool quorum_answers(const raft::Raft& raft) {
+  const auto ticks = std::max<std::uint32_t>(kStalledAfter_us / 2 / kTick_us, 2 * raft.config().heartbeat_ticks);
+  return raft::is_quorum(raft.configuration(), [&](raft::NodeId node) { return raft.hears_within(node, ticks); });
 }
 
 std::string describe(const raft::LeaderStatus& status) {
@@ -232,10 +240,10 @@ void ReplicatedLog::report_repaired() const {
                                             kRepairTimeouts));
 }
 
-// Detects that this leader's proposals have stopped committing. A leader can reach a majority, so the cause must be
-// that the disks of a majority are full or stuck.
+// Detects that this leader's proposals have stopped committing although a quorum answers. The cause must be that the
+// disks of a majority are full or stuck. While no quorum answers, writes wait for it or for the leader to step down.
 void ReplicatedLog::watch_progress(bool leads, Time now) {
-  const bool waiting = leads && raft_->commit_index() < raft_->last_index();
+  const bool waiting = leads && raft_->commit_index() < raft_->last_index() && quorum_answers(*raft_);
   if (!waiting) {
     progress_us_ = now.monotonic_us;
     stalled_ = false;
@@ -257,7 +265,8 @@ std::uint64_t ReplicatedLog::take_ticks(Time now) {
   const std::uint64_t late = (now.monotonic_us - last_tick_us_) / kTick_us;
   const std::uint64_t ticks = std::min<std::uint64_t>(late, 3);
   last_tick_us_ = late > ticks ? now.monotonic_us : last_tick_us_ + ticks * kTick_us;
-  if (late > ticks) progress_us_ = now.monotonic_us;  // this process was paused; the disks did not stall
+  // A pause of this process does not count toward a stall of the disks, but the time before the pause does.
+  progress_us_ = std::min(progress_us_ + (late - ticks) * kTick_us, now.monotonic_us);
   return ticks;
 }
 
