@@ -58,6 +58,7 @@ class Raft {
   [[nodiscard]] const std::vector<Progress>& progress() const { return progress_; }
   // While leading: whether the node was heard of within the last election timeout. Itself always.
   [[nodiscard]] bool hears(NodeId node) const { return hears_within(node, config_.election_timeout_ticks); }
+  // Like `hears`, for the last `ticks` ticks.
   [[nodiscard]] bool hears_within(NodeId node, std::uint32_t ticks) const;
   // The newest configuration that is known committed.
   [[nodiscard]] const Configuration& committed_configuration() const {

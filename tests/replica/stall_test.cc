@@ -1,4 +1,4 @@
-// A leader refuses writes while the disks of a majority make no progress, and only then.
+// A leader tells stalled disks from silent followers and from its own delays.
 
 #include <gtest/gtest.h>
 
@@ -15,15 +15,15 @@ TEST_F(StallTest, SilentFollowersAreNotTakenForStalledDisks) {
   Plan plan = plan_of(3);
   plan.election_timeout_ms = 5000;
   begin(plan);
-  Node& old_leader = leader();
+  Node& leading = leader();
   std::deque<Talker> clients;
   for (Node* node : world_->node_list()) {
-    if (node != &old_leader) node->pause(false);
+    if (node != &leading) node->pause(false);
   }
   // The leader steps down after five seconds at the earliest. Stalled disks would be reported after two.
   for (int i = 0; i < 40; ++i) {
     if (i == 35) world_->node(follower()).resume();
-    clients.emplace_back(*world_, old_leader.id()).say({{"SET", "key", "value"}});
+    clients.emplace_back(*world_, leading.id()).say({{"SET", "key", "value"}});
     world_->run_for(100'000);
   }
   for (Talker& client : clients) EXPECT_EQ(client.hear(1), "+OK\r\n");
@@ -42,7 +42,8 @@ TEST_F(StallTest, ALeaderThatIsOftenDelayedNoticesStalledDisks) {
     delayed.resume();
   }
   EXPECT_TRUE(client.heard().starts_with("-INDOUBT ")) << client.heard();
-  EXPECT_TRUE(Talker(*world_, delayed.id()).ask({"SET", "key", "value"}).starts_with("-MISCONF "));
+  Talker later(*world_, delayed.id());
+  EXPECT_TRUE(later.ask({"SET", "key", "value"}).starts_with("-MISCONF "));
 }
 
 }  // namespace

@@ -29,8 +29,8 @@ bool is_follower_keepalive(const raft::Input& input) {
   return reply != nullptr && reply->round == 0;
 }
 
-// Returns true if a quorum has answered this leader lately. The period is shorter than `kStalledAfter_us`, so that
-// silent followers are noticed before their disks are suspected.
+// Returns true if a quorum has answered this leader within half of `kStalledAfter_us`, so that silent followers are
+// noticed before their disks are suspected. The period is at least two heartbeats.
 bool quorum_answers(const raft::Raft& raft) {
   const auto ticks = std::max<std::uint32_t>(kStalledAfter_us / 2 / kTick_us, 2 * raft.config().heartbeat_ticks);
   return raft::is_quorum(raft.configuration(), [&](raft::NodeId node) { return raft.hears_within(node, ticks); });
@@ -243,8 +243,9 @@ void ReplicatedLog::report_repaired() const {
 // Detects that this leader's proposals have stopped committing although a quorum answers. The cause must be that the
 // disks of a majority are full or stuck. While no quorum answers, writes wait for it or for the leader to step down.
 void ReplicatedLog::watch_progress(bool leads, Time now) {
-  const bool waiting = leads && raft_->commit_index() < raft_->last_index() && quorum_answers(*raft_);
-  if (!waiting) {
+  const bool waiting = leads && raft_->commit_index() < raft_->last_index();
+  // The write path does not pay for the quorum check while entries commit.
+  if (!waiting || (now.monotonic_us > progress_us_ + kTick_us && !quorum_answers(*raft_))) {
     progress_us_ = now.monotonic_us;
     stalled_ = false;
     return;
