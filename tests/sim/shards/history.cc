@@ -24,7 +24,7 @@ struct SearchState {
 
   ModelValues values;
   std::array<LastToken, kGroupKeys> tokens;
-  std::map<std::uint64_t, KeyMask> watches;  // by client, until a watched key changes
+  std::map<std::uint64_t, KeyMask> watches;  // by WATCH request, until a watched key changes
 
   [[nodiscard]] std::string describe() const {
     std::string text;
@@ -35,8 +35,8 @@ struct SearchState {
       if (values[key].may_expire_us != 0) text += " until " + std::to_string(values[key].may_expire_us);
       text += "; ";
     }
-    for (const auto& [client, keys] : watches)
-      text += std::to_string(client) + " watches " + std::to_string(keys) + " ";
+    for (const auto& [request, keys] : watches)
+      text += "request " + std::to_string(request) + " watches " + std::to_string(keys) + " ";
     return text;
   }
 };
@@ -46,8 +46,11 @@ class OrderSearch {
  public:
   OrderSearch(const GroupHistory& history, Relaxed relaxed)
       : keys_(history.keys), requests_(history.requests), relaxed_(relaxed) {
+    std::map<std::uint64_t, std::size_t> last_watch;  // by client
     for (std::size_t i = 0; i < requests_.size(); ++i) {
       const Request& request = requests_[i];
+      if (request.form == Request::Form::kWatch) last_watch[request.client] = i;
+      watch_of_.push_back(last_watch.try_emplace(request.client, i).first->second);
       used_keys_.push_back(keys_of(request));
       writes_[i] = request.writes() || request.form == Request::Form::kWatch;
       required_[i] = request.fate == Fate::kDone;
@@ -116,10 +119,10 @@ class OrderSearch {
       if ((expiring >> key & 1) != 0) state.values[key] = {};
     }
     if (request.form == Request::Form::kWatch) {
-      state.watches[request.client] = used_keys_[i];
+      state.watches[i] = used_keys_[i];
       return state;
     }
-    if (request.watched && state.watches.erase(request.client) == 0 && relaxed_ != Relaxed::kWatch) return std::nullopt;
+    if (request.watched && state.watches.erase(watch_of_[i]) == 0 && relaxed_ != Relaxed::kWatch) return std::nullopt;
     const ModelValues before = state.values;
     for (std::size_t n = 0; n < request.commands.size(); ++n) {
       const std::string reply = run_in_model(request.commands[n], keys_, request.may_expire_us, state.values);
@@ -160,6 +163,8 @@ class OrderSearch {
   const std::vector<Request>& requests_;
   const Relaxed relaxed_;
   std::vector<KeyMask> used_keys_;  // by request
+  // By request. A transaction that has timed out can still run after its client's next WATCH, on another connection.
+  std::vector<std::size_t> watch_of_;
   Placed writes_;
   Placed required_;
   Placed left_out_;

@@ -98,5 +98,15 @@ TEST_F(ShardHistory, AChangeAfterWatchAbortsTheTransaction) {
   EXPECT_EQ(broken(), "EXEC has run although a watched key had changed");
 }
 
+TEST_F(ShardHistory, ATransactionThatHasTimedOutKeepsItsOwnWatch) {
+  ran(1, 2, {"WATCH", "a"}, "OK").form = Request::Form::kWatch;
+  sent(3, {"SET", "a", "1"}, Fate::kUnknown);
+  history_.requests.back().watched = true;
+  ran(4, 5, {"WATCH", "a"}, "OK").form = Request::Form::kWatch;
+  ran(6, 7, {"GET", "a"}, "nil").watched = true;
+  ran(8, 9, {"GET", "a"}, "1");
+  EXPECT_EQ(broken(), "");
+}
+
 }  // namespace
 }  // namespace redraft::sim::shards

@@ -206,7 +206,9 @@ void play_cut_leaders(Stage& stage) {
     const std::size_t from = stage.random.below(2);
     const Pipeline commands{{"MGET", keys[from], keys[1 - from]}, {"COPY", keys[from], keys[1 - from], "REPLACE"}};
     const Command& command = commands[stage.random.below(commands.size())];
-    const Answer answer = stage.ask(stage.main_port(*shards[from]), {command});
+    Answer answer = stage.ask(stage.main_port(*shards[from]), {command});
+    // A leader that needs the way around transfers its leadership after a while.
+    if (answer.reply.text.starts_with("MOVED ")) answer = stage.ask(stage.main_port(*shards[from]), {command});
     stage.require(succeeded(answer), "the way around a cut link fails again: " + describe(answer));
   }
   stage.start_move({keys[0]}, *shards[1]);
