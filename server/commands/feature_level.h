@@ -60,7 +60,9 @@ enum FeatureLevel : std::uint8_t {
   // FT.CREATE and FT.ALTER accept LANGUAGE_FIELD and PHONETIC.
   // Commands from a proxy port belong to sessions, whose replies are stored (store::SessionTable).
   kFourthLevel = 4,
+  // Entries have the same effect as at level 4. This level is not released, so changes to stored results belong here.
+  kFifthLevel = 5,
 };
-inline constexpr std::uint8_t kNewestLevel = kFourthLevel;
+inline constexpr std::uint8_t kNewestLevel = kFifthLevel;
 
 }  // namespace redraft::commands
