@@ -1,7 +1,8 @@
 """Data stored by a released version must open completely, and a rolling upgrade and downgrade must work.
 
 Next to this file is a directory for each release, named after its commit. It holds that release's server and the data
-directories of three nodes that were killed with -9, one of which was lagging.
+directories of three nodes that were killed with -9, one of which was lagging. If the cluster has a password, the file
+`password` holds it.
 """
 
 import lzma
@@ -22,7 +23,7 @@ from released.content import content, differences
 HERE = Path(__file__).resolve().parent
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 # By commit: the release and its feature level.
-RELEASES = {"76a1af7": ("0.1.0", 1), "e6c4ab9": ("0.2.0", 2), "78a8cbe9": ("0.3.0", 3)}
+RELEASES = {"76a1af7": ("0.1.0", 1), "e6c4ab9": ("0.2.0", 2), "78a8cbe9": ("0.3.0", 3), "80f68a09": ("0.4.0", 4)}
 
 
 def setUpModule():
@@ -43,6 +44,17 @@ def unpack_server(release, directory):
     return server
 
 
+class NodeWithPassword(Process):
+    def __init__(self, node, password):
+        super().__init__(node.directory, node.port, node.command)
+        self.password = password
+
+    def connect(self, **options):
+        connection = super().connect(**options)
+        connection.call("AUTH", "default", self.password)  # a refusal shows in the reply to the next command
+        return connection
+
+
 class Stored(Cluster):
     """The nodes of a release, running on a fresh copy of their data directories."""
 
@@ -56,6 +68,8 @@ class Stored(Cluster):
             node.port = first + i
             for name, value in (("--port", node.port), ("--initial-cluster", members)):
                 node.command[node.command.index(name) + 1] = str(value)
+        if (password := HERE / release / "password").exists():
+            self.nodes = [NodeWithPassword(node, password.read_text()) for node in self.nodes]
 
 
 def follows(node):

@@ -1,5 +1,5 @@
-"""A sharded cluster of release 0.3.0 is upgraded node by node under load, while slots move. No write may be lost or
-doubled, no read may be stale, and no key may expire early.
+"""A sharded cluster of release 0.3.0 or 0.4.0 is upgraded node by node under load, while slots move. No write may be
+lost or doubled, no read may be stale, and no key may expire early.
 
 REDRAFT_SEED chooses the order of the nodes, and seeds the clients.
 """
@@ -17,8 +17,6 @@ from shards.routing import Movable, jobs_of
 from shards.sharded import SLOTS, ask, cluster_info
 from shards.workloads import Appender, Bank, Counters, Expirer, ProxiedCounters, Reader
 
-RELEASE = "78a8cbe9"
-OLD_LEVEL = RELEASES[RELEASE][1]
 SEED = int(os.environ.get("REDRAFT_SEED", 1))
 KEYS, VALUE_BYTES = 3000, 200
 # The moves cannot end at this rate, until the test lifts it.
@@ -31,11 +29,14 @@ def level_of(node):
 
 
 class ShardedUpgrade(unittest.TestCase):
+    release = "80f68a09"
+
     def setUp(self):
+        _, self.old_level = RELEASES[self.release]
         self.rng = random.Random(SEED)
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
         self.cluster = self.enterContext(Movable(3, 3, OPTIONS, short_timeout=True, proxy=True,
-                                                 server=unpack_server(RELEASE, directory)))
+                                                 server=unpack_server(self.release, directory)))
         self.values = {b"cold:%d" % number: (b"%d" % number).ljust(VALUE_BYTES, b".") for number in range(KEYS)}
         self.cluster.call("MSET", *(word for pair in self.values.items() for word in pair))
         settings = [(self.cluster, SEED * 10 + number, 0.02) for number in range(6)]
@@ -90,10 +91,10 @@ class ShardedUpgrade(unittest.TestCase):
     def test_the_level_is_finalized_in_the_middle_of_moves(self):
         self.start_moves()
         for node in self.rng.sample(self.cluster.nodes, len(self.cluster.nodes)):
-            self.upgrade(node, "--feature-level-max", OLD_LEVEL)
-        self.assertEqual(self.levels(), [OLD_LEVEL] * 3)
+            self.upgrade(node, "--feature-level-max", self.old_level)
+        self.assertEqual(self.levels(), [self.old_level] * 3)
         admin_tool.ask("upgrade", "finalize", "--yes", "--timeout", 30, at=self.cluster.nodes[0])
-        self.assertGreater(min(self.levels()), OLD_LEVEL)
+        self.assertGreater(min(self.levels()), self.old_level)
         self.finish_moves()
         self.assertTrue(admin_tool.ask("upgrade", "status", at=self.cluster.nodes[0])["complete"])
         self.check_data()
@@ -103,19 +104,23 @@ class ShardedUpgrade(unittest.TestCase):
         self.start_moves()
         for node in (*first, others[0][0]):
             self.upgrade(node)
-        wait_for(lambda: level_of(self.cluster.leader(first)) > OLD_LEVEL, "new level of one shard")
+        wait_for(lambda: level_of(self.cluster.leader(first)) > self.old_level, "new level of one shard")
         self.finish_moves()
-        self.assertEqual(self.levels().count(OLD_LEVEL), 2)
+        self.assertEqual(self.levels().count(self.old_level), 2)
         for node in (*others[0][1:], *others[1]):
             self.upgrade(node)
-        wait_for(lambda: min(self.levels()) > OLD_LEVEL, "new level of all shards")
+        wait_for(lambda: min(self.levels()) > self.old_level, "new level of all shards")
         self.check_data()
+
+
+class ShardedUpgradeFromLevel3(ShardedUpgrade):
+    release = "78a8cbe9"
 
 
 class MixedSearches(unittest.TestCase):
     def test_shards_of_both_releases_answer_together(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
-        cluster = self.enterContext(Movable(2, 1, server=unpack_server(RELEASE, directory)))
+        cluster = self.enterContext(Movable(2, 1, server=unpack_server("78a8cbe9", directory)))
         old, new = cluster.nodes
         ask(old, "FT.CREATE", "idx", "SCHEMA", "n", "NUMERIC", "t", "TEXT")
         for number in range(60):
