@@ -11,6 +11,10 @@ function(precompiled name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/${name}.cc)
   target_link_libraries(${name} PRIVATE warnings)
   target_precompile_headers(${name} PRIVATE ${arg_HEADERS})
+  if(REDRAFT_CCACHE)
+    # ccache compares the preprocessor's output, which must therefore include the macro definitions.
+    target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-dD>)
+  endif()
   foreach(target ${arg_FOR})
     if(TARGET ${target})  # some exist only with BUILD_TESTING
       target_precompile_headers(${target} REUSE_FROM ${name})
@@ -20,7 +24,9 @@ endfunction()
 
 set(standard <algorithm> <array> <charconv> <chrono> <cmath> <deque> <functional> <map> <memory> <optional> <set> <span>
   <string> <variant> <vector>)
-set(node ${standard} server/replica/group/group.h server/replica/local/actions.h server/replica/replica.h)
+# With the quotes, CMake does not make these paths absolute, so a cached result names no other clone.
+set(node ${standard} [["server/replica/group/group.h"]] [["server/replica/local/actions.h"]]
+  [["server/replica/replica.h"]])
 
 precompiled(standard_headers HEADERS ${standard}
   FOR commands fault_file_system log modules_unit raft_cluster scripting search_unit settings storage_unit store_unit)
