@@ -10,6 +10,7 @@
 
 #include "server/commands/command.h"
 #include "server/commands/docs.h"
+#include "tests/base/source_path.h"
 
 // Generates docs/reference/commands.md from the command table. With REDRAFT_REWRITE=1 the test overwrites the page.
 
@@ -64,7 +65,7 @@ std::string contents_of(const std::string& path) {
 }
 
 TEST(CommandsPage, MatchesTheCommandTable) {
-  const std::string path = REDRAFT_COMMANDS_PAGE;
+  const std::string path = source_path("docs/reference/commands.md");
   if (std::getenv("REDRAFT_REWRITE") != nullptr) std::ofstream(path, std::ios::binary) << page();
   EXPECT_TRUE(contents_of(path) == page())
       << "docs/reference/commands.md is out of date: run this test with REDRAFT_REWRITE=1 and review the diff";

@@ -5,6 +5,7 @@
 #include <sstream>
 #include <string>
 
+#include "tests/base/source_path.h"
 #include "tests/commands/script_runner.h"
 
 // Scripts of requests and replies. Those of strings, keys, lists, sets and sort were recorded from redis-server 7.0.15,
@@ -23,7 +24,7 @@ std::string read(const std::string& path) {
 
 class Script : public testing::TestWithParam<const char*> {
  protected:
-  [[nodiscard]] static std::string path() { return std::string(REDRAFT_SCRIPTS) + "/" + GetParam() + ".txt"; }
+  [[nodiscard]] static std::string path() { return source_path("tests/commands/scripts/") + GetParam() + ".txt"; }
 };
 
 TEST_P(Script, IsAnsweredAsWritten) {

@@ -21,5 +21,4 @@ add_dependencies(redraft-generate fake_clock)
 
 redraft_test(generator_test generator_test.cc journal_test.cc recording_test.cc regression_test.cc
              LINK generator ZLIB::ZLIB)
-target_compile_definitions(generator_test PRIVATE REDRAFT_RECORDINGS="${CMAKE_CURRENT_SOURCE_DIR}/recordings")
 redraft_fuzzer(state_machine_fuzzer ../fuzz/state_machine_fuzzer.cc LINK generator)

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "tests/base/source_path.h"
 #include "tests/generator/equivalence.h"
 #include "tests/generator/step_runner.h"
 
@@ -15,7 +16,7 @@ namespace redraft::generator {
 namespace {
 
 std::string read_recording(const std::string& name) {
-  gzFile file = gzopen((REDRAFT_RECORDINGS "/" + name).c_str(), "rb");
+  gzFile file = gzopen(source_path("tests/generator/recordings/" + name).c_str(), "rb");
   std::string bytes;
   std::array<char, 65536> buffer;
   for (int size = 0; (size = gzread(file, buffer.data(), buffer.size())) > 0;) {

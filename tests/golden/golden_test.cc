@@ -7,6 +7,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "tests/base/source_path.h"
 #include "tests/golden/script.h"
 
 namespace redraft::raft::testing {
@@ -46,7 +47,7 @@ class GoldenTest : public ::testing::Test {
 
 void register_all() {
   std::vector<std::filesystem::path> paths;
-  for (const auto& entry : std::filesystem::directory_iterator(REDRAFT_GOLDEN_DIRECTORY)) {
+  for (const auto& entry : std::filesystem::directory_iterator(source_path("tests/golden"))) {
     if (entry.path().extension() == ".txt" && entry.path().filename() != "CMakeLists.txt")
       paths.push_back(entry.path());
   }

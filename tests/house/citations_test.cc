@@ -14,13 +14,15 @@
 #include <string_view>
 #include <vector>
 
+#include "tests/base/source_path.h"
+
 namespace redraft {
 namespace {
 
 namespace fs = std::filesystem;
 using Names = std::set<std::string, std::less<>>;
 
-const fs::path kSources = REDRAFT_SOURCE_DIR;
+const fs::path kSources = fs::canonical(source_path("."));
 
 std::string read(const fs::path& path) {
   std::ifstream file(path, std::ios::binary);

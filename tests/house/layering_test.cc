@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/base/source_path.h"
+
 // The arrows of ARCHITECTURE.md, read off the #include lines, and other house habits.
 
 namespace redraft {
@@ -15,7 +17,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-const fs::path kRoot = REDRAFT_SOURCE_DIR;
+const fs::path kRoot = fs::canonical(source_path("."));
 
 // A module may include itself and these.
 const std::map<std::string, std::set<std::string>> kArrows = {

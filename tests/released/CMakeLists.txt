@@ -1,3 +1,2 @@
 redraft_test(released_test changed_defaults_test.cc entry_format.cc formats_test.cc frames_format.cc log_format.cc snapshot_format.cc
              ../commands/script_runner.cc LINK replica raft_cluster fault_file_system)
-target_compile_definitions(released_test PRIVATE REDRAFT_RELEASED="${CMAKE_CURRENT_SOURCE_DIR}")

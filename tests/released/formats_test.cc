@@ -12,12 +12,13 @@
 
 #include "base/hex.h"
 #include "server/commands/feature_level.h"
+#include "tests/base/source_path.h"
 
 namespace redraft::replica {
 namespace {
 
 std::string path_of(const Format& format, int level) {
-  return std::string(REDRAFT_RELEASED) + "/" + std::to_string(level) + "/" + format.name;
+  return source_path("tests/released/") + std::to_string(level) + "/" + format.name;
 }
 
 std::string content(const std::string& path) {

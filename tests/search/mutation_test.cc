@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/random.h"
+#include "tests/base/source_path.h"
 #include "tests/search/fuzz_body.h"
 
 namespace redraft::search::testing {
@@ -18,7 +19,7 @@ TEST(Mutations, AreAnsweredOrRefused) {
   const int count = setting == nullptr ? 600 : std::stoi(setting);
   Random random(1);
   for (const char* name : {"words", "values", "legacy", "vectors", "json", "filter"}) {
-    std::ifstream file(std::string(SEARCH_CORPUS "/") + name, std::ios::binary);
+    std::ifstream file(source_path("tests/fuzz/corpus/search_fuzzer/") + name, std::ios::binary);
     const std::string original{std::istreambuf_iterator<char>(file), {}};
     ASSERT_TRUE(check_search_input(original)) << name;
     int valid = 0;
