@@ -86,6 +86,11 @@ def free_ports(count):
     return ports
 
 
+def fresh_seed():
+    """Returns REDRAFT_SEED, or else draws a seed. A failure prints that seed in the command that repeats the test."""
+    return int(os.environ.setdefault("REDRAFT_SEED", str(random.SystemRandom().randrange(100_000))))
+
+
 def die_with_parent():
     _libc.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 

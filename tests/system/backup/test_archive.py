@@ -10,7 +10,7 @@ import unittest
 from datetime import datetime, timezone
 from pathlib import Path
 
-from cluster import Cluster, wait_for
+from cluster import Cluster, fresh_seed, wait_for
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
@@ -70,7 +70,7 @@ class Archive(unittest.TestCase):
         self.assertEqual(list(self.whole.glob("*/*.tmp")), [])
 
     def test_restore_to_an_index(self):
-        for index, digest in random.Random().sample(self.moments, 4):
+        for index, digest in random.Random(fresh_seed()).sample(self.moments, 4):
             with self.subTest(index=index), Restored(self.whole, "--to-index", str(index)) as restored:
                 self.assertEqual(restored.digest(), digest)
         with Restored(self.whole) as restored:

@@ -6,14 +6,13 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
 COMPAT = Path(__file__).resolve().parents[3] / "redis-compat"
 sys.path[:0] = [str(COMPAT / "differential"), str(COMPAT / "serialization")]
 
-from cluster import Cluster, RedisServer, wait_for  # noqa: E402
+from cluster import Cluster, RedisServer, fresh_seed, wait_for  # noqa: E402
 from fuzz import offered, payloads, state  # noqa: E402
 from fuzz_grammar import Generator  # noqa: E402
 from resp import command  # noqa: E402
@@ -113,7 +112,7 @@ class Replica(unittest.TestCase):
         fill(self.node, offered(self.node))
         self.follow(self.cluster.followers()[0])
         self.expect_equal()
-        rng = random.Random(int(os.environ.get("SEED", time.time_ns() % 100_000)))
+        rng = random.Random(fresh_seed())
         generator = Generator(rng, offered(self.node), payloads(self.node))
         for turn in range(400 if LONG else 60):
             batch = [generator.command() for _ in range(50)]
@@ -152,7 +151,7 @@ class Replica(unittest.TestCase):
 
     def test_commands_that_the_replica_does_not_know(self):
         self.follow(self.cluster.wait_leader())
-        rng = random.Random(int(os.environ.get("SEED", time.time_ns() % 100_000)))
+        rng = random.Random(fresh_seed())
         forms = [line.split() for line in NEW_COMMANDS.splitlines()]
         for group in ("g", "h"):
             self.node.ask("XGROUP", "CREATE", "x", group, "0", "MKSTREAM")
