@@ -18,6 +18,9 @@ function(redraft_test name)
   compiled_as_test(${name})
   set_property(GLOBAL APPEND PROPERTY unit_tests ${name})
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
+  if(name IN_LIST core_tests)
+    set_tests_properties(${name} PROPERTIES LABELS core)
+  endif()
 endfunction()
 
 # What runs under no sanitizer is built there only when it is asked for by its name.

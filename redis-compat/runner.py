@@ -1,7 +1,8 @@
 """Runs unittest suites against real servers, for redis-compat/run and tests/faults/run.
 
 Suites mostly wait for servers, so several run side by side, each in a process of its own and with a time
-limit. A sanitizer report from any process that a suite starts fails the test during which it was written.
+limit. A sanitizer report from any process that a suite starts fails the test during which it was written. The
+output of a failure begins with "FAILED", and ends with "repeat:" and a command that runs the same test again.
 """
 
 import faulthandler
@@ -9,6 +10,7 @@ import importlib.util
 import logging
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -18,13 +20,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import SERVER, THREADS, Cluster
+import selection
+from cluster import ROOT, SERVER, THREADS, Cluster
 from sanitizer_reports import SanitizerReports
 from time_limit import kill_descendants
 
 TIME_LIMIT_S = 600  # for one suite; the slowest takes about a minute on an idle machine
 LONG_TIME_LIMIT_S = 3 * 3600
-SLOW_TESTS = set(Path(__file__).with_name("slow_tests.txt").read_text().splitlines())
+REPEATED_VARIABLES = ("REDRAFT_BUILD", "REDRAFT_SERVER", "REDRAFT_SEED")
 LAST_LINE = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 
 # Libraries log what they try again.
@@ -36,27 +39,48 @@ def cpu_seconds():
     return sum(os.times()[:4])
 
 
+def command_for(suite, options, only=None):
+    """Returns the command that runs one suite with these options, or only one of its tests."""
+    command = [os.path.relpath(options.script, ROOT)] + ["--long"] * options.long
+    command += ["--io-threads"] * options.io_threads
+    if options.length and not only:
+        command.append(f"--{options.length}")
+    if only or options.only:
+        command += ["--only", only or options.only]
+    return [*command, suite]
+
+
+def repeat_line(suite, options, only=None):
+    variables = [f"{name}={shlex.quote(os.environ[name])}" for name in REPEATED_VARIABLES if name in os.environ]
+    return " ".join(["repeat:", *variables, shlex.join(command_for(suite, options, only))])
+
+
 class Result(unittest.TestResult):
     """Prints one line per test, and everything about a failure when it happens. The suite's time limit starts here."""
 
-    def __init__(self, suite, time_limit):
+    def __init__(self, suite, options):
         super().__init__()
         self.passed = self.failed = self.not_run = 0
-        self.suite, self.time_limit, self.running = suite, time_limit, None
+        self.suite, self.options, self.running = suite, options, None
         self.sanitizers = SanitizerReports()
         signal.signal(signal.SIGALRM, self.time_is_up)
-        signal.alarm(time_limit)
+        signal.alarm(options.time_limit)
 
     def time_is_up(self, *_):
         """Ends the process without unwinding: clean-up code could hang as the test does."""
         self.failed += 1
-        print(f"FAILED {self.running or self.suite}: the suite exceeded its time limit of {self.time_limit} s")
+        print(f"FAILED {self.running or self.suite}: the suite exceeded its time limit of {self.options.time_limit} s")
         for cluster in Cluster.live:
             print(cluster.log_tails())
         sys.stdout.flush()
         faulthandler.dump_traceback(sys.stdout)
+        self.print_repeat_line(None)  # the suite's later tests have not run either
         kill_descendants(os.getpid())
         os._exit(finish(self))
+
+    def print_repeat_line(self, test_id):
+        if self.options.script:
+            print(repeat_line(self.suite, self.options, test_id), flush=True)
 
     def sanitizers_are_silent(self, name):
         """Counts a failure of `name` if a process has written a report."""
@@ -85,11 +109,12 @@ class Result(unittest.TestResult):
     def addFailure(self, test, error):
         self.failed += 1
         print(f"FAILED {test.id() if hasattr(test, 'id') else test}")
-        traceback.print_exception(*error)
+        traceback.print_exception(*error, file=sys.stdout)
         for cluster in Cluster.live:
             print(cluster.log_tails(), flush=True)
         for report in self.sanitizers.take():
             print(report, flush=True)
+        self.print_repeat_line(self.running)
 
     addError = addFailure
 
@@ -106,32 +131,47 @@ class Result(unittest.TestResult):
         if differences:
             self.failed += 1
             print(f"FAILED {name}", *differences, sep="\n", flush=True)
+            self.print_repeat_line(self.running)
         else:
             self.passed += 1
 
 
 def load(path):
-    spec = importlib.util.spec_from_file_location(f"{path.parent.name}.{path.stem}", path)
+    spec = importlib.util.spec_from_file_location(selection.module_of(path), path)
     module = importlib.util.module_from_spec(spec)
     sys.modules[spec.name] = module
     spec.loader.exec_module(module)
     return unittest.defaultTestLoader.loadTestsFromModule(module)
 
 
-def matching(suite, options):
-    tests = unittest.TestSuite()
+def tests_in(suite):
     for item in suite:
-        if isinstance(item, unittest.TestSuite):
-            tests.addTest(matching(item, options))
-        elif options.only in item.id() and not (options.quick and item.id() in SLOW_TESTS):
-            tests.addTest(item)
-    return tests
+        yield from tests_in(item) if isinstance(item, unittest.TestSuite) else [item]
 
 
-def options(parser):
-    """What both runners understand; the parsed arguments, once the server exists."""
+def selected_tests(path, options):
+    tests = list(tests_in(load(path)))
+    if options.length:
+        for entry in selection.entries_within(path):
+            if not any(selection.is_within(test.id(), entry) for test in tests):
+                raise LookupError(f"selection.txt lists {entry}, but {path} has no such test")
+        tests = [test for test in tests if selection.includes(options.length, test.id())]
+    exact = [test for test in tests if test.id() == options.only]
+    return exact or [test for test in tests if options.only in test.id()]
+
+
+def selected_suites(paths, options):
+    """Returns the names in {name: path} whose files have tests of the selected length."""
+    return [name for name, path in paths.items() if selection.includes_part_of(options.length or "full", path)]
+
+
+def options(parser, script):
+    """What both runners understand; the parsed arguments, once the server exists. `script` is the runner's path."""
+    parser.set_defaults(script=script)
     parser.add_argument("--long", action="store_true")
-    parser.add_argument("--quick", action="store_true", help="leave out the tests in slow_tests.txt")
+    for length in ("quick", "ci"):
+        parser.add_argument(f"--{length}", dest="length", action="store_const", const=length,
+                            help=f"only the tests of ./runtests --{length} (selection.txt)")
     parser.add_argument("--io-threads", action="store_true", help="other threads have the sockets of all clients")
     parser.add_argument("--only", default="", help="tests whose name contains this")
     parser.add_argument("--jobs", type=int, default=4, help="suites that run side by side")
@@ -156,33 +196,35 @@ def finish(result):
     return result.failed != 0
 
 
-def run(paths, options):
-    """The tests of these files that `options` selects, and the last line. Returns the exit status."""
-    result = Result(" ".join(f"{path.parent.name}.{path.stem}" for path in paths), options.time_limit)
-    suite = unittest.TestSuite(matching(load(path), options) for path in sorted(paths))
-    suite.run(result)  # as one suite: it tears a module down where the next begins
+def run(name, path, options):
+    """Runs the tests of one file that `options` selects, and prints the last line. Returns the exit status."""
+    result = Result(name, options)
+    unittest.TestSuite(selected_tests(path, options)).run(result)
     return finish(result)
 
 
-def run_suite(command):
-    """(passed, failed, skipped, output) of one suite in a process of its own."""
+def run_suite(command, repeat=""):
+    """(passed, failed, skipped, output) of one suite in a process of its own. `repeat` is printed if that crashes."""
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     counts = list(LAST_LINE.finditer(done.stdout))
-    if not counts:
-        return 0, 1, 0, f"{done.stdout}\nFAILED {' '.join(command)}: ended with status {done.returncode}\n"
-    passed, failed, skipped = map(int, counts[-1].groups())
-    return passed, max(failed, int(done.returncode != 0)), skipped, done.stdout[:counts[-1].start()]
+    passed, failed, skipped = map(int, counts[-1].groups()) if counts else (0, 0, 0)
+    output = done.stdout[:counts[-1].start()] if counts else done.stdout
+    if not failed and (done.returncode != 0 or not counts):
+        failed, output = 1, f"FAILED {' '.join(command)}: ended with status {done.returncode}\n{output}\n{repeat}\n"
+    return passed, failed, skipped, output
 
 
-def run_side_by_side(script, suites, options):
-    """`script SUITE` for each suite, and the last line of them all. Returns the exit status."""
-    extra = ["--only", options.only, "--time-limit", str(options.time_limit)]
-    extra += ["--long"] * options.long + ["--quick"] * options.quick + ["--io-threads"] * options.io_threads
-    commands = [[sys.executable, script, *extra, suite] for suite in suites]
+def run_side_by_side(suites, options):
+    """Runs each suite in a process of its own, and prints the last line of them all. Returns the exit status."""
+    def run_one(suite):
+        _, *arguments = command_for(suite, options)
+        return run_suite([sys.executable, options.script, "--time-limit", str(options.time_limit), *arguments],
+                         repeat_line(suite, options))
+
     passed = failed = skipped = 0
     with ThreadPoolExecutor(options.jobs) as pool:
-        for good, bad, not_run, output in pool.map(run_suite, commands):
+        for good, bad, not_run, output in pool.map(run_one, suites):
             passed, failed, skipped = passed + good, failed + bad, skipped + not_run
             print(output, end="", flush=True)
     print(f"{passed} passed, {failed} failed, {skipped} skipped")
-    return failed != 0
+    return failed != 0 or not suites

@@ -1,5 +1,6 @@
 """The test runners themselves: what they count, and what they do with a suite that hangs."""
 
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,7 +14,8 @@ RUN_FILE = f"""
 import argparse, pathlib, sys
 sys.path[:0] = [{str(ROOT / "redis-compat")!r}, {str(ROOT / "tests")!r}]
 import runner
-sys.exit(runner.run([pathlib.Path("test_sample.py").resolve()], runner.options(argparse.ArgumentParser())))
+options = runner.options(argparse.ArgumentParser(), {str(ROOT / "redis-compat/run")!r})
+sys.exit(runner.run("sample", pathlib.Path("test_sample.py").resolve(), options))
 """
 
 
@@ -33,11 +35,11 @@ class Runner(unittest.TestCase):
                               timeout=120, check=False)
         return done.returncode, done.stdout
 
-    def run_suite(self, methods):
+    def run_suite(self, methods, *options):
         (self.directory / "test_sample.py").write_text(
             "import os, signal, subprocess, time, unittest\nclass Sample(unittest.TestCase):" +
             textwrap.indent(textwrap.dedent(methods), "    "))
-        return self.execute("-c", RUN_FILE)
+        return self.execute("-c", RUN_FILE, *options)
 
     def test_skipped_tests_are_counted(self):
         status, output = self.run_suite("""
@@ -47,6 +49,20 @@ class Runner(unittest.TestCase):
             def test_is_skipped(self): pass
             """)
         self.assertEqual((status, output.splitlines()[-1]), (0, "1 passed, 0 failed, 2 skipped"))
+
+    def test_a_failure_prints_the_command_that_repeats_it_alone_with_its_seed(self):
+        methods = """
+            def test_fails(self):
+                from cluster import fresh_seed
+                self.fail(f"seed {fresh_seed()}")
+            def test_fails_not(self): pass
+            """
+        _, output = self.run_suite(methods)
+        seed, = re.findall(r"AssertionError: seed (\d+)", output)
+        test_id = f"{self.directory.name}.test_sample.Sample.test_fails"
+        self.assertRegex(output, rf"\nrepeat: .*REDRAFT_SEED={seed} redis-compat/run --only {test_id} sample\n")
+        _, output = self.run_suite(methods, "--only", test_id)
+        self.assertEqual(output.splitlines()[-1], "0 passed, 1 failed, 0 skipped")
 
     def test_a_suite_over_its_limit_fails_and_its_processes_end(self):
         status, output = self.run_suite("""
