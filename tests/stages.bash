@@ -2,8 +2,11 @@
 # Runs and reports the stages of ./runtests, which sources this file. A stage prints one line, and its output goes to
 # build/runtests-NAME.log.
 #
-# A stage's command ends its output with "N passed, N failed, N skipped". It reports a failure as a line that begins with
-# FAILED, the details, and a line "repeat: COMMAND". Those commands are collected in build/failed.
+# A stage's command ends its output with "N passed, N failed, N skipped". It reports a failure as a line that begins
+# with FAILED, the details, and a line "repeat: COMMAND". Those commands are collected in build/failed.
+
+# A command must work in the repository's root. The details of a failure may quote other commands, which do not.
+repeat_pattern='^ *repeat: (REDRAFT_|build/|tests/|redis-compat/)'
 
 passed=0 failed=0 skipped=0 this_run=./runtests
 
@@ -34,12 +37,15 @@ report() { printf '%-20s %-36s %s\n' "$1" "$2" "$times"; }
 explain() {
   local log details
   log=$(log_of "$1")
-  details=$(sed -n '/^FAILED /,/^ *repeat: /p' "$log")
+  details=$(sed -nE "/^FAILED /,\\,$repeat_pattern,p" "$log")
   [ "$details" ] || details=$(tail -40 "$log")
   sed -nE '/repeat: /!s/^(.{400}).*/\1.../; 1,400p; 401s/.*/(more in the log)/p' <<<"$details"
   echo "The log: $log"
-  if [[ $(tail -1 <<<"$details") =~ ^\ *repeat:\  ]]; then sed -n 's/^ *repeat: //p' "$log"; else echo "$2"; fi |
-    awk '!seen[$0]++' >>build/failed
+  if [[ $(tail -1 <<<"$details") =~ $repeat_pattern ]]; then
+    sed -nE "s,$repeat_pattern,\\1,p" "$log" | awk '!seen[$0]++' >>build/failed
+  else
+    echo "$2" >>build/failed
+  fi
 }
 
 # step NAME COMMAND...: a line for work that is no test.
@@ -72,7 +78,7 @@ stage() {
   [ "$bad" = 0 ] || explain "$1" "$this_run --only ${1%% *}"
 }
 
-# Builds the programs that the recorded commands use, and runs each command as a stage. Those that pass leave the record.
+# Builds the programs that the recorded commands use, and runs each as a stage. Those that pass leave the record.
 repeat_failures() {
   local recorded command target number=0 before
   [ -s build/failed ] || { echo "runtests: the last run has recorded no failure" >&2; exit 2; }

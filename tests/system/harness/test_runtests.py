@@ -29,7 +29,8 @@ class Runtests(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in PROGRAMS:
             self.write(name, STAND_IN)
-        self.write("quickstart", "#!/bin/sh\n")
+        for name in ("quickstart", "build/tools/bin/helm"):  # so that nothing is installed
+            self.write(name, "#!/bin/sh\n")
         self.write("tests/time_limit.py", '#!/bin/sh\nshift\nexec "$@"\n')
         self.write("build/behavior", "")
         for name in ("runtests", "tests/stages.bash", ".gitignore"):
@@ -82,7 +83,8 @@ class Runtests(unittest.TestCase):
         self.assertEqual(self.calls, [])
 
     def test_only_the_failures_are_repeated_until_they_pass(self):
-        compat = "'redis-compat/run --'[qo]*", r"FAILED a\nwhy\nrepeat: redis-compat/run --only a b\n"
+        compat = "'redis-compat/run --'[qo]*", (r"FAILED a\n  repeat: quoted\nwhy\n"
+                                                r"repeat: redis-compat/run --only a b\n")
         simulation = "*'aim reads'*", (r"1 seeds, 1 failures\nFAILED seed 7: stale\n"
                                              r"  repeat: redraft-sim --first 7 --aim reads\n")
         repeats = ["redis-compat/run --only a b", "build/release/redraft-sim --first 7 --aim reads"]
