@@ -78,6 +78,9 @@ class Mixed(unittest.TestCase):
         requests = command("CLIENT", "ONCE", f"{time.time_ns() // 1_000_000}-id") + command("INCR", "n")
         with cluster:
             cluster.hand_over(cluster.nodes[0])
+            # A new follower redirects newer commands until it has applied an entry and has the members on disk.
+            with new.connect() as probe:
+                wait_for(lambda: b"unknown" in probe.call("DELIFEQ", "k", "v").value, "known feature level")
             with new.connect() as follower, Connection(proxy_port) as proxied:
                 for connection in (follower, proxied):
                     connection.send_raw(requests)
