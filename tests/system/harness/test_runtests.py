@@ -86,7 +86,7 @@ class Runtests(unittest.TestCase):
         compat = "'redis-compat/run --'[qo]*", (r"FAILED a\n  repeat: quoted\nwhy\n"
                                                 r"repeat: redis-compat/run --only a b\n")
         simulation = "*'aim reads'*", (r"1 seeds, 1 failures\nFAILED seed 7: stale\n"
-                                             r"  repeat: redraft-sim --first 7 --aim reads\n")
+                                       r"  repeat: redraft-sim --first 7 --aim reads\n")
         repeats = ["redis-compat/run --only a b", "build/release/redraft-sim --first 7 --aim reads"]
         self.fail_calls(compat, simulation)
         output = self.runtests(status=1)
