@@ -1,6 +1,7 @@
-# The unit tests that ./runtests builds and runs without a flag.
-set(core_tests base_test commands_test golden_raft_test house_test proxy_test raft_test replica_test resp_test
-  snapshot_test storage_faults_test store_test wal_test)
+# The unit tests that ./runtests builds and runs without a flag. The tests of a whole node are left out: they need
+# a precompiled header of their own, and the simulation runs the same code.
+set(core_tests base_test commands_test golden_raft_test house_test proxy_test raft_test resp_test snapshot_test
+  store_test wal_test)
 add_custom_target(core_tests)
 add_dependencies(core_tests ${core_tests})
 
