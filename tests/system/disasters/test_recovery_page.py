@@ -43,6 +43,8 @@ class Recipes(unittest.TestCase):
 
     def write(self, value):
         self.ask("MSET", *(word for key in KEYS for word in (key, value)))
+        # An MSET that only overwrites is acknowledged before the other shard has logged its part. A read waits for it.
+        self.assertEqual(self.ask("MGET", *KEYS).split(), [value] * len(KEYS))
 
     def assert_values(self, value):
         self.assertEqual(self.ask("MGET", *KEYS).split(), [value] * len(KEYS))
