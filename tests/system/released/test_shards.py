@@ -9,7 +9,9 @@ from released.content import content, differences
 from released.test_released import RELEASES, Stored, setUpModule, unpack_server  # noqa: F401
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info
 
-EXPIRY_GROWTH_MAX_MS = 2000
+# A moved key keeps its TTL, so its expiry time changes by a network delay and by the difference between the shards'
+# logical clocks, which has either sign. shards.test_key_state.EqualClocks checks the move without that difference.
+EXPIRY_CHANGE_MS = range(-250, 2000)
 
 
 def upgrade(cluster, node):
@@ -40,7 +42,7 @@ class Growth(unittest.TestCase):
         after = parts[0] | parts[1]  # the users, functions and settings are those of the new shard
         for key in keys[1] & before.keys():
             kind, expiry, value = after[key]
-            if 0 <= expiry - before[key][1] < EXPIRY_GROWTH_MAX_MS:
+            if expiry - before[key][1] in EXPIRY_CHANGE_MS:
                 after[key] = kind, before[key][1], value
         self.assertEqual(differences(before, after), [])
 
