@@ -160,6 +160,20 @@ class Process:
     def wait_ready(self, timeout=20.0):
         wait_for(self.answers, f"answer on port {self.port}", timeout)
 
+    def archived_index(self):
+        """The last entry that can be restored from the node's archive, or 0 while the archive is not healthy."""
+        with self.connect() as connection:
+            info = connection.info("persistence")
+        return int(info["archive_range0"].rpartition("to_index=")[2]) if info["archive_status"] == "ok" else 0
+
+    def wait_archived(self):
+        """Waits until the archive has all that the node has applied. archive_behind_bytes alone does not tell that,
+        because a node can apply an entry before it is durable in its own log."""
+        with self.connect() as connection:
+            applied = int(connection.info("raft")["raft_applied_index"])
+            wait_for(lambda: self.archived_index() >= applied, f"entry {applied} in the archive", 60)
+            wait_for(lambda: connection.info("persistence")["archive_behind_bytes"] == "0", "complete archive", 60)
+
     def log_tail(self, lines=30):
         if not self.log.exists():
             return ""

@@ -179,8 +179,7 @@ class Poison(unittest.TestCase):
                 self.assertEqual(connection.ask("MGET", "after", "inside"), [b"1", None])
             wait_for(lambda: "redraft_refused_commands 1" in http_get(http_port, "/metrics")[1], "the alert's metric")
             cluster.wait_equal()
-            with first.connect() as connection:
-                wait_for(lambda: connection.info("persistence")["archive_behind_bytes"] == "0", "the archive", 60)
+            first.wait_archived()
             for target in ((), ("--to-index", before_decision)):
                 self.assert_restored_without_poison(archive, target)
             self.assert_restarts_cleanly(cluster)

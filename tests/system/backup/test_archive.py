@@ -35,7 +35,7 @@ class Archive(unittest.TestCase):
             cluster.start()
             cls.moments = cls.write(cluster)
             cls.end = cluster.wait_equal()
-            wait_for(lambda: archive_info(cls.archiving)["archive_behind_bytes"] == "0", "all of it in the archive", 60)
+            cls.archiving.wait_archived()
             cls.archiving.stop()  # the cluster's teardown sends a second signal, which aborts the last pass
 
     @classmethod
@@ -154,7 +154,7 @@ class FailingArchive(unittest.TestCase):
                 self.assertEqual(info["archive_lost_segments"], "0")
                 self.assertIn("Archiving has failed", cluster.nodes[0].log_tail(100))
                 archive.unlink()
-                wait_for(lambda: archive_info(cluster.nodes[0])["archive_behind_bytes"] == "0", "all of it", 60)
+                cluster.nodes[0].wait_archived()
                 digest = node.ask("DEBUG", "DIGEST")
                 self.assertEqual(archive_info(cluster.nodes[0])["archive_status"], "ok")
             self.assertEqual(tool("--check", archive).returncode, 0)

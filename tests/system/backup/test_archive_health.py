@@ -12,6 +12,7 @@ import urllib.request
 from pathlib import Path
 
 from cluster import BUILD, ROOT, SANITIZED, SERVER, Cluster, free_ports, wait_for
+from sync_gate import SyncGate
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
@@ -21,8 +22,9 @@ from kit import Restored, archive_info, tool  # noqa: E402
 class ArchivingNode(unittest.TestCase):
     """The last node of a cluster has an archive."""
 
-    def start(self, size, *options):
+    def start(self, size, *options, environment=None):
         self.cluster = Cluster(size, options=("--log-segment-size", "2mb", *options))
+        self.cluster.nodes[-1].environment |= environment or {}
         self.node, self.archive = self.cluster.nodes[-1], self.cluster.directory / "archive"
         self.http_port = free_ports(1)[0]
         self.node.command += ["--archive-dir", str(self.archive), "--archive-interval", "1", "--http-port",
@@ -37,8 +39,7 @@ class ArchivingNode(unittest.TestCase):
     def wait_archived(self):
         """Returns the digest of the archived state."""
         digest = self.cluster.wait_equal()
-        wait_for(lambda: (info := archive_info(self.node))["archive_status"] == "ok"
-                 and info["archive_behind_bytes"] == "0", "a healthy archive", 60)
+        self.node.wait_archived()
         return digest
 
     def wait_idle_second(self):
@@ -166,6 +167,24 @@ class ThreeNodes(ArchivingNode):
         self.assertIn("The archive has a gap", self.node.log_tail(200))
         self.assertIn("\nredraft_archive_gaps 1\n", self.get("/metrics"))
         self.wait_problem("The archive has 1 gap")
+
+
+class SlowDisk(ArchivingNode):
+    def test_a_follower_archives_an_applied_entry_once_it_is_durable_there(self):
+        gate = SyncGate()
+        self.addCleanup(gate.close)
+        self.start(3, environment=gate.environment)
+        if self.cluster.wait_leader() is self.node:
+            self.cluster.hand_over()
+        self.write("a")
+        self.wait_archived()
+        gate.hold()
+        self.write("b", 1)
+        self.cluster.wait_equal()
+        with self.node.connect() as connection:
+            self.assertLess(self.node.archived_index(), int(connection.info("raft")["raft_applied_index"]))
+        gate.release()
+        self.assert_restores()
 
 
 class Tools(unittest.TestCase):

@@ -102,7 +102,7 @@ class Tools(unittest.TestCase):
                             ("EXEC",), ("CLIENT", "ONCE", f"{time.time_ns() // 1_000_000}-1"), ("INCR", "far")):
                 connection.ask(*command)
             cls.digest = connection.ask("DEBUG", "DIGEST")
-            wait_for(lambda: connection.info("persistence")["archive_behind_bytes"] == "0", "complete archive")
+        cls.node.wait_archived()
         cls.without_snapshot = shutil.copytree(cls.archive, cls.cluster.directory / "copy",
                                                ignore=shutil.ignore_patterns("*.tmp"))
         cls.backup = tool("--backup", f"127.0.0.1:{cls.node.port}", "-", check=True).stdout

@@ -51,11 +51,8 @@ class Recipes(unittest.TestCase):
         self.assertEqual(self.paste(self.first, "redraft-admin status --json").count('"voter":true'), 4)
 
     def wait_until_archived(self):
-        def is_archived(machine):
-            with machine.connect() as node:
-                fields = node.info()
-            return fields["archive_behind_bytes"] == "0" and fields["archive_status"] == "ok"
-        wait_for(lambda: all(map(is_archived, self.cluster.nodes)), "complete archives", 60)
+        for machine in self.cluster.nodes:
+            machine.wait_archived()
 
     def test_the_three_disasters(self):
         self.cluster = self.enterContext(PackagedCluster())

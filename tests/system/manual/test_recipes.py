@@ -14,6 +14,7 @@ import subprocess
 import time
 import unittest
 import urllib.request
+from pathlib import Path
 
 import npm
 from cluster import ROOT, SERVER, Cluster, Process, RedisServer, free_ports, wait_for
@@ -190,9 +191,9 @@ class Recipes(unittest.TestCase):
     def archive(self):
         """The follower's archive, once it has every write."""
         self.cluster.wait_equal()
+        self.follower.wait_archived()
         with self.follower.connect() as node:
-            wait_for(lambda: node.info("persistence")["archive_behind_bytes"] == "0", "complete archive")
-        return max((self.follower.root / "archive").iterdir(), key=lambda folder: folder.stat().st_mtime)
+            return Path(node.info("persistence")["archive_folder"])
 
     def assert_restored(self, directory):
         """A node that starts on the directory has the data and users of the test's beginning."""
