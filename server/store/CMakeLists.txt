@@ -6,6 +6,6 @@ add_library(store
   sorted_set.cc store.cc store_expiry.cc store_fields.cc store_keys.cc store_sampling.cc store_search.cc store_strings.cc stream.cc
   stream_node.cc stream_producers.cc stream_walk.cc
   waiters.cc walk.cc snapshot_key_reader.cc watch_table.cc array.cc array_chunk.cc
-  journal.cc json.cc session_table.cc value_types.cc
+  change_history.cc journal.cc json.cc session_table.cc value_types.cc
   lock_table.cc shard_state.cc slot_set.cc slot_table.cc store_slots.cc)
 target_link_libraries(store PUBLIC basics json resp PkgConfig::xxhash)
