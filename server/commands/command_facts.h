@@ -107,6 +107,10 @@ enum Trait : std::uint16_t {
   kAssignsSlots = 1u << 8,
   kRenamesKey = 1u << 9,
   kSetsExpiryOfAllKeys = 1u << 10,  // it gives all of its keys one expiry time
+  // The next three say what bounds a read's time and reply (short_reads.h). Entries from feature level 5 depend on them.
+  kCostsItsArguments = 1u << 11,
+  kCostsItsValues = 1u << 12,  // the whole values of its keys
+  kCostsItsFields = 1u << 13,  // the hash fields that it names
 };
 
 }  // namespace redraft::commands

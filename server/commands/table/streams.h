@@ -340,6 +340,7 @@ inline constexpr Record kStreamCommands[] = {
      .categories = kStream,
      .keys = "RO @1 0:1:0",
      .handler = xlen,
+     .traits = kCostsItsArguments,
      .since = "5.0.0",
      .summary = "Returns how many entries a stream has.",
      .complexity = "O(1)",
