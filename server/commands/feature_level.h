@@ -60,7 +60,10 @@ enum FeatureLevel : std::uint8_t {
   // FT.CREATE and FT.ALTER accept LANGUAGE_FIELD and PHONETIC.
   // Commands from a proxy port belong to sessions, whose replies are stored (store::SessionTable).
   kFourthLevel = 4,
-  // Entries have the same effect as at level 4. This level is not released, so changes to stored results belong here.
+  // The replies of sessions are charged to a budget. A request is deferred if that is used up, or if it is a read that
+  // is not short (short_reads.h).
+  // EXEC tells a changed key from another in the same place of the WATCH table, or fails (store::ChangeHistory).
+  // This level is not released, so changes to stored results belong here.
   kFifthLevel = 5,
 };
 inline constexpr std::uint8_t kNewestLevel = kFifthLevel;

@@ -195,7 +195,7 @@ void flushdb(Context& context) {
   if (!flush_arguments_fit(context)) return;
   context.store.flush(context.db);
   if (context.db == 0) drop_search_indexes(context);
-  context.store.touch_database(context.db);
+  context.store.touch_database(context.db, /*was_flushed=*/true);
   context.reply.ok();
 }
 
@@ -203,7 +203,9 @@ void flushall(Context& context) {
   if (!flush_arguments_fit(context)) return;
   context.store.flush_all();
   drop_search_indexes(context);
-  for (std::uint32_t db = 0; db < context.store.database_count(); ++db) context.store.touch_database(db);
+  for (std::uint32_t db = 0; db < context.store.database_count(); ++db) {
+    context.store.touch_database(db, /*was_flushed=*/true);
+  }
   context.reply.ok();
 }
 

@@ -1,5 +1,9 @@
 #include "server/commands/watch.h"
 
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {
@@ -23,6 +27,23 @@ WatchedKey watch_key(const store::Store& store, std::uint32_t db, std::string_vi
 bool watched_key_changed(const store::Store& store, const WatchedKey& seen, std::string_view key) {
   if (store.changed_since(seen.db, key, seen.index)) return true;
   return !seen.absent && store.has_passed(seen.deadline_ms);
+}
+
+void WatchCheck::add(const WatchedKey& seen, std::string_view key) {
+  using store::Change;
+  if (seen.db == WatchedKey::kNeverKnown) {
+    change_ = std::max(change_, Change::kUnknown);
+  } else if (seen.db >= store_.database_count() || (!seen.absent && store_.has_passed(seen.deadline_ms))) {
+    change_ = Change::kYes;
+  } else {
+    change_ = std::max(change_, store_.change_since(seen.db, key, seen.index, !seen.absent, questions_));
+  }
+}
+
+store::Change WatchCheck::finish() {
+  if (change_ == store::Change::kYes) return change_;
+  if (planted::is(planted::Bug::kNilWhenUnknown) && change_ == store::Change::kUnknown) return store::Change::kYes;
+  return std::max(change_, store_.change_history().answer(std::move(questions_)));
 }
 
 }  // namespace redraft::commands

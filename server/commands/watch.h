@@ -2,6 +2,9 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
+
+#include "server/store/change_history.h"
 
 namespace redraft::store {
 class Store;
@@ -14,6 +17,8 @@ namespace redraft::commands {
 struct WatchedKey {
   // A key in this database, which does not exist, counts as changed in every state.
   static constexpr std::uint32_t kAlwaysChanged = ~std::uint32_t{0};
+  // From feature level 5 on, nobody knows whether a key in this database has changed.
+  static constexpr std::uint32_t kNeverKnown = kAlwaysChanged - 1;
 
   std::uint32_t db = 0;
   bool absent = true;             // it did not exist at `clock_ms`, or its deadline had passed
@@ -28,5 +33,24 @@ struct WatchedKey {
 // At apply or inside a read: whether `key` was written, flushed, swapped or has expired since. A collision of hashes
 // may answer true for an untouched key, never false for a touched one.
 [[nodiscard]] bool watched_key_changed(const store::Store& store, const WatchedKey& seen, std::string_view key);
+
+// Why EXEC discards a transaction for store::Change::kUnknown. Nil would claim that a key has changed.
+inline constexpr std::string_view kWatchLost =
+    "It is not known whether a watched key has changed. Nothing has run, so WATCH the keys again and retry";
+
+// Like `watched_key_changed`, but exact, and for all keys of a transaction.
+class WatchCheck {
+ public:
+  explicit WatchCheck(const store::Store& store) : store_(store) {}
+
+  void add(const WatchedKey& seen, std::string_view key);
+  // Call it once.
+  [[nodiscard]] store::Change finish();
+
+ private:
+  const store::Store& store_;
+  store::Change change_ = store::Change::kNo;
+  std::vector<store::ChangeHistory::Question> questions_;
+};
 
 }  // namespace redraft::commands

@@ -7,6 +7,7 @@
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
+#include "server/commands/watch.h"
 
 namespace redraft::proxy {
 namespace {
@@ -19,6 +20,7 @@ using commands::equals_ignoring_case;
 constexpr std::size_t kTransactionMax = std::size_t{16} << 20;
 constexpr std::size_t kWatchMax = std::size_t{1} << 20;
 constexpr std::size_t kOptionRequestsMax = 1024;
+constexpr std::size_t kNeverDescribed = SIZE_MAX / 2;
 
 bool may_change_state(const commands::Command& command) {
   constexpr std::uint32_t kCategories =
@@ -30,6 +32,13 @@ bool may_change_state(const commands::Command& command) {
 
 bool has_word(ConnectionState::Arguments arguments, std::string_view word) {
   return std::ranges::any_of(arguments, [word](std::string_view one) { return equals_ignoring_case(one, word); });
+}
+
+using Step = ConnectionState::Step;
+
+void add_step(std::vector<Step>& steps, std::string request, std::size_t replies = 1,
+              Step::Kind kind = Step::Kind::kRequired) {
+  if (!request.empty()) steps.push_back({std::move(request), replies, kind});
 }
 
 }  // namespace
@@ -203,6 +212,7 @@ void ConnectionState::remember(std::vector<std::string>& requests, std::string r
 void ConnectionState::watch(Arguments arguments) {
   if (transaction_.open) return;
   watch_.active = true;
+  ++watch_.undescribed;
   watch_.portable = watch_.portable && watch_.requests.size() <= kWatchMax;
   if (!watch_.portable) return;
   watch_.requests += resp::encode_request(arguments);
@@ -274,6 +284,12 @@ void ConnectionState::watched_at(std::uint64_t index, std::uint64_t expiry_ms) {
   if (expiry_ms != 0 && (watch_.expiry_ms == 0 || expiry_ms < watch_.expiry_ms)) watch_.expiry_ms = expiry_ms;
 }
 
+void ConnectionState::describe_watches(std::string_view description) {
+  if (watch_.undescribed == 0 || watch_.description.size() + description.size() > kWatchMax) return;
+  --watch_.undescribed;
+  watch_.description += description;
+}
+
 void ConnectionState::break_watch() {
   watch_ = {.broken = watch_.broken || watch_.active, .requests = {}, .index = {}};
 }
@@ -303,6 +319,11 @@ std::size_t ConnectionState::confirmations(const commands::Command& command, Arg
     default:
       return 0;
   }
+}
+
+std::string ConnectionState::reply_to_cancelled_exec() const {
+  if (transaction_.aborted) return "-EXECABORT Transaction discarded because of previous errors.\r\n";
+  return "-EXECABORT Transaction discarded because of: " + std::string(commands::kWatchLost) + "\r\n";
 }
 
 std::string_view ConnectionState::cache_flush() const {
@@ -344,7 +365,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   ensure(can_rebuild(), "only a state that is known in full is restored");
   std::vector<Step> steps;
   const auto add = [&](std::string request, std::size_t replies = 1, Step::Kind kind = Step::Kind::kRequired) {
-    if (!request.empty()) steps.push_back({std::move(request), replies, kind});
+    add_step(steps, std::move(request), replies, kind);
   };
   add(login_);
   add(move.after_login);
@@ -355,17 +376,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   if (!database_.empty()) add(resp::encode_request({"SELECT", database_}));
   for (const std::string& request : replication_) add(request);
   for (const std::string& request : tracking_) add(request);
-  if (move.keeps_watches && watch_.portable && watch_.index) {
-    add(watch_.requests, watch_.count);
-    add(resp::encode_request(
-            {"CLIENT", "PROXIED", "WATCHED", std::to_string(*watch_.index), std::to_string(watch_.expiry_ms)}),
-        1, Step::Kind::kWatchCheck);
-  } else {
-    break_watch();
-    if (watch_.broken && move.reports_lost_watches) {
-      add(resp::encode_request({"CLIENT", "PROXIED", "WATCHED", "0", "0"}), 1, Step::Kind::kWatchCheck);
-    }
-  }
+  restore_watches(move, steps);
   constexpr std::array<std::string_view, kKinds> kSubscribe{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
   for (std::size_t kind = 0; kind < kKinds; ++kind) {
     if (names_[kind].empty()) continue;
@@ -378,13 +389,43 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   }
   if (monitors_) add(resp::encode_request({"MONITOR"}));
   is_deferred_ = false;
-  add(caching_);
-  add(once_, 1, has_id_ ? Step::Kind::kRequired : Step::Kind::kMayFail);
-  if (transaction_.open) add(resp::encode_request({"MULTI"}));
-  add(transaction_.requests, transaction_.count, Step::Kind::kMayFail);
-  // Abort the transaction at the new leader too, by sending an invalid request that every server refuses.
-  if (transaction_.aborted) add(resp::encode_request({"DISCARD", "aborted"}), 1, Step::Kind::kMayFail);
+  restore_preparation(steps);
   return steps;
+}
+
+std::vector<ConnectionState::Step> ConnectionState::rebuild_after_deferral() {
+  std::vector<Step> steps;
+  restore_watches({.knows_watches = true, .gap_ms = {}}, steps);
+  restore_preparation(steps);
+  return steps;
+}
+
+void ConnectionState::restore_watches(const Move& move, std::vector<Step>& steps) {
+  const auto add_check = [&steps](std::string_view form, std::string_view first, std::uint64_t second) {
+    add_step(steps, resp::encode_request({"CLIENT", "PROXIED", form, first, std::to_string(second)}), 1,
+             Step::Kind::kWatchCheck);
+  };
+  if (!is_watching()) return;
+  if (!watch_.broken && move.knows_watches && watch_.undescribed == 0) {
+    return add_check("WATCHES", watch_.description, watch_.verified);
+  }
+  if (!watch_.broken && move.repeats_watches && watch_.portable && watch_.index) {
+    add_step(steps, watch_.requests, watch_.count);
+    // The leader's notes about the repeated WATCH would forget the time before it.
+    watch_.undescribed = kNeverDescribed;
+    return add_check("WATCHED", std::to_string(*watch_.index), watch_.expiry_ms);
+  }
+  break_watch();
+  if (move.reports_lost_watches) add_check("WATCHED", "0", 0);
+}
+
+void ConnectionState::restore_preparation(std::vector<Step>& steps) const {
+  add_step(steps, caching_);
+  add_step(steps, once_, 1, has_id_ ? Step::Kind::kRequired : Step::Kind::kMayFail);
+  if (transaction_.open) add_step(steps, resp::encode_request({"MULTI"}));
+  add_step(steps, transaction_.requests, transaction_.count, Step::Kind::kMayFail);
+  // Abort the transaction at the new leader too, by sending an invalid request that every server refuses.
+  if (transaction_.aborted) add_step(steps, resp::encode_request({"DISCARD", "aborted"}), 1, Step::Kind::kMayFail);
 }
 
 }  // namespace redraft::proxy

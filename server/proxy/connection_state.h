@@ -30,7 +30,7 @@ class ConnectionState {
     enum class Kind : std::uint8_t {
       kRequired,    // an error means that the client's connection cannot continue
       kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
-      kWatchCheck,  // the reply is 1 if a watched key has changed, and 2 if the leader also aborts the next EXEC
+      kWatchCheck,  // the reply is 0 if the keys are watched again, and 2 if the leader aborts the next EXEC
     };
     std::string request;
     std::size_t replies = 1;
@@ -43,7 +43,8 @@ class ConnectionState {
   };
   // Describes a move of the connection to another leader, for `rebuild`.
   struct Move {
-    bool keeps_watches = false;
+    bool knows_watches = false;    // the leader has CLIENT PROXIED WATCHES
+    bool repeats_watches = false;  // otherwise: WATCH can be repeated, as after a transfer at release 0.4.0
     bool reports_lost_watches = false;
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
@@ -68,6 +69,8 @@ class ConnectionState {
 
   // ---- Notes: push messages from the leader to the proxy
   void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
+  void describe_watches(std::string_view description);
+  void watches_verified(std::uint64_t index) { watch_.verified = index; }
   void break_watch();
   void note_leader_aborts() { watch_.leader_aborts = true; }
   void receive_invalidations() { receives_invalidations_ = true; }
@@ -89,11 +92,8 @@ class ConnectionState {
   [[nodiscard]] bool queues(const commands::Command& command) const;
   [[nodiscard]] bool exec_writes() const { return transaction_.writes && !discards_exec(); }
   [[nodiscard]] bool transaction_has_script() const { return transaction_.has_script; }
-  // Redis's reply to an EXEC that runs nothing, because a watched key has changed or a queued command was refused.
-  [[nodiscard]] std::string_view reply_to_cancelled_exec() const {
-    if (transaction_.aborted) return "-EXECABORT Transaction discarded because of previous errors.\r\n";
-    return resp3_ ? "_\r\n" : "*-1\r\n";
-  }
+  // The reply to an EXEC that runs nothing, because its watched keys were lost or a queued command was refused.
+  [[nodiscard]] std::string reply_to_cancelled_exec() const;
   [[nodiscard]] bool transaction_changes_state() const { return !transaction_.changes.empty(); }
   // Returns true if a watched key may have changed without the current leader's knowledge, so the next EXEC must run
   // nothing.
@@ -114,13 +114,18 @@ class ConnectionState {
   // Returns one step with the requests that restore the user, the protocol version and the database.
   [[nodiscard]] Step login() const;
   // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. The other state is small.
-  [[nodiscard]] std::size_t memory() const { return transaction_.requests.size() + watch_.requests.size(); }
+  [[nodiscard]] std::size_t memory() const {
+    return transaction_.requests.size() + watch_.requests.size() + watch_.description.size();
+  }
 
   // ---- A change of leader
   [[nodiscard]] bool can_rebuild() const;
   // Returns the requests that restore this state on a new connection. If the watched keys cannot be restored, marks the
   // watch as broken, so that the next EXEC runs nothing.
   [[nodiscard]] std::vector<Step> rebuild(const Move& move);
+  // Returns those of them that a leader needs after CLIENT PROXIED RETRY. Requires `keeps_transaction`.
+  [[nodiscard]] std::vector<Step> rebuild_after_deferral();
+  [[nodiscard]] bool keeps_transaction() const { return !transaction_.too_long; }
 
   // ---- Several shards, each with its own connection for the client
   // Returns the mode of CLIENT REPLY, and turns replies on.
@@ -161,6 +166,12 @@ class ConnectionState {
     bool active = false;
     bool broken = false;
     bool leader_aborts = false;  // the current leader knows that the watch is broken
+    // The leader's notes about the keys, which only a leader reads. Each WATCH is followed by one.
+    std::string description = {};
+    std::size_t undescribed = 0;
+    std::uint64_t verified = 0;  // the keys of the leader's shard are unchanged up to this log index
+
+    // The remaining fields serve if a leader runs release 0.4.0.
     // WATCH can be replayed: `requests` is complete, and all its keys are in the selected database.
     bool portable = true;
     std::size_t count = 0;
@@ -174,6 +185,8 @@ class ConnectionState {
   void client(const commands::Command& command, Arguments arguments);
   void track(Arguments arguments);
   void watch(Arguments arguments);
+  void restore_watches(const Move& move, std::vector<Step>& steps);
+  void restore_preparation(std::vector<Step>& steps) const;
   void reset();
   void subscribe(Kind kind, Arguments names);
   void unsubscribe(Kind kind, Arguments names);

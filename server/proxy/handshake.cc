@@ -69,17 +69,18 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;
 }
 
-// The reply is "+term id authenticated wall-ms 1". Releases before 0.4.0 omit the last number, or answer ":term" or
-// an error. Returns false if the client's connection cannot continue at this leader.
+// The reply is "+term id authenticated wall-ms protocol". Releases before 0.4.0 omit the last number, or answer ":term"
+// or an error. Returns false if the client's connection cannot continue at this leader.
 bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
   std::array<std::uint64_t, 5> numbers{};
   std::string_view rest = reply.substr(1);
   for (std::uint64_t& number : numbers) number = take_number(rest);
-  const auto [term, client_id, authenticated, wall_ms, is_new_release] = numbers;
+  const auto [term, client_id, authenticated, wall_ms, protocol] = numbers;
   const bool kept_id = sends_notes_ && reply.front() == '+';
   is_first_release_ = reply.front() == '-';
   sends_notes_ = reply.front() == '+';
-  has_sessions_ = sends_notes_ && is_new_release != 0;
+  has_sessions_ = sends_notes_ && protocol >= 1;
+  knows_watches_ = sends_notes_ && protocol >= 2;
   sends_address_ = has_sessions_ && !origin_.peer.empty();
   const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
   term_ = term;

@@ -71,6 +71,7 @@ class Handshake {
   [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
   [[nodiscard]] bool has_sessions() const { return has_sessions_; }
+  [[nodiscard]] bool knows_watches() const { return knows_watches_; }
   [[nodiscard]] bool sends_notes() const { return sends_notes_; }
   // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
   [[nodiscard]] bool is_first_release() const { return is_first_release_; }
@@ -89,6 +90,7 @@ class Handshake {
   bool sends_notes_ = false;
   bool sends_address_ = false;
   bool has_sessions_ = false;
+  bool knows_watches_ = false;
   bool is_first_release_ = false;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;

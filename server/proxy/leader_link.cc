@@ -44,12 +44,17 @@ void LeaderLink::on_data(Stream& stream, std::string_view bytes) {
   trusted_ms_ = uv_now(upstream_.loop);
   proxied_.set_time(trusted_ms_);
   try {
+    proxied_.set_client_unread(client_.unread());
     proxied_.from_leader(bytes);
   } catch (const std::exception& error) {
     stream.read(false);
     return client_.give_up(error.what());
   }
-  if (client_.unread()) stream.read(false);
+  if (!reads()) stream.read(false);
+}
+
+bool LeaderLink::reads() const {
+  return !client_.unread() || proxied_.awaits_stored_reply();
 }
 
 void LeaderLink::ended(Stream&) {
@@ -58,6 +63,7 @@ void LeaderLink::ended(Stream&) {
 }
 
 void LeaderLink::follow_leader() {
+  proxied_.set_client_unread(client_.unread());
   if (std::exchange(reads_returned_, false)) proxied_.send_requests();
   if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
   if (proxied_.open()) {
@@ -86,7 +92,7 @@ void LeaderLink::exchange() {
 }
 
 void LeaderLink::update_socket() {
-  if (leader_ != nullptr && !leader_gone_) leader_->read(!client_.unread());
+  if (leader_ != nullptr && !leader_gone_) leader_->read(reads());
   if (leader_ != nullptr && !leader_gone_ && proxied_.sent_all()) leader_->finish();
 }
 

@@ -49,6 +49,7 @@ class LeaderLink final : public Stream::Owner {
   void written(Stream&) override { client_.schedule(); }
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
+  [[nodiscard]] bool reads() const;
   void watch_leader();
   void connect(const std::string& leader);
   void connected(std::unique_ptr<Stream> stream);

@@ -16,6 +16,7 @@ namespace redraft::proxy {
 // The messages of a node that are meant for the proxy and not for its client; see server/replica/proxy_link.h.
 inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
+inline constexpr std::string_view kDeferred = "|0\r\n-DEFERRED\r\n";
 // The text after the time in a CLIENT ONCE id that the proxy has made.
 inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
 // The end of such an id if the leader must store it even for a script that only reads.

@@ -33,7 +33,7 @@ void ProxiedConnection::end_session() {
 bool ProxiedConnection::sent_all() const {
   const bool none_is_left =
       (may_send() && !link_.held_back) || (sent_is_stale_ && !settling() && parsed_ == requests_.size());
-  return half_closed_ && none_is_left && link_.output.empty();
+  return half_closed_ && none_is_left && link_.output.empty() && !session_.may_defer();
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
@@ -42,11 +42,17 @@ bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
     if (begins_with_request(parser, unanswered())) return true;
   }
   const bool much = requests_.size() - done_ > bytes_max;
-  return link_.output.size() > bytes_max || (much && (!may_send() || !queue_.empty()));
+  return link_.output.size() > bytes_max || (much && (!may_send() || !queue_.empty() || link_.held_back));
 }
 
 bool ProxiedConnection::unread() const {
   return to_client_.size() > std::max<std::uint64_t>(kUnreadMax, bytes_in_ - bytes_in_when_read_);
+}
+
+void ProxiedConnection::set_client_unread(bool unread) {
+  if (session_.paused() == unread) return;
+  session_.set_paused(unread);
+  if (!unread) send_requests();
 }
 
 // No request of the client is sent before the leader has accepted its user and its database.
@@ -69,17 +75,25 @@ void ProxiedConnection::send_requests() {
     return leave_leader();
   }
   if (link_.raw) return;
+  if (half_closed_ && !must_stay_writable()) end_session();
   const bool begins = session_.needs_begin() && queue_.empty() && link_.ahead == 0;
   if (begins) send_step({.request = session_.begin_request(misrouted_), .kind = Step::Kind::kMayFail});
   if (!may_send()) return;
   // The session's preface goes before the first request of which the leader has nothing yet.
   std::size_t preface_at = std::string::npos;
+  // A deferred request is followed by RETRY, which the leader could not parse after an incomplete or malformed request.
+  const auto sends_only_whole = [this] { return session_.may_defer() && !queue_.empty(); };
   bool whole = true;
   while (whole && may_send()) {
     if (link_.ahead == 0) preface_at = std::min(preface_at, link_.output.size());
     const std::string_view left = std::string_view(requests_).substr(parsed_);
     const resp::RequestParser::Outcome outcome = link_.parser.parse(left);
     link_.raw = outcome == resp::RequestParser::Outcome::kError;  // the leader will report the error and disconnect
+    if (link_.raw && sends_only_whole()) {
+      link_.raw = false;
+      link_.parser = resp::RequestParser::without_limits();
+      break;
+    }
     const std::string_view taken = left.substr(0, link_.parser.consumed());
     whole = outcome == resp::RequestParser::Outcome::kRequest;
     link_.held_back = whole && !send(link_.parser.arguments(), taken);
@@ -92,7 +106,7 @@ void ProxiedConnection::send_requests() {
     link_.ahead -= std::min(link_.ahead, taken.size());
   }
   if (preface_at != std::string::npos) link_.output.insert(preface_at, session_.take_preface());
-  if (may_send() && !link_.held_back) send_unfinished();
+  if (may_send() && !link_.held_back && !sends_only_whole()) send_unfinished();
   drop_answered();
 }
 
@@ -102,6 +116,7 @@ void ProxiedConnection::send_unfinished() {
   const std::string_view begun = std::string_view(requests_).substr(parsed_);
   const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
   if (!link_.raw && (may_be_exec || may_need_substitute(begun, link_.parser.needed()))) return;
+  if (link_.ahead == 0 && !begun.empty()) link_.output += session_.take_preface(/*confirms_all=*/true);
   link_.output.append(begun.substr(link_.ahead));
   link_.ahead = begun.size();
 }
@@ -223,6 +238,8 @@ void ProxiedConnection::take(std::string_view reply) {
     on_handshake_reply(reply);
   } else if (!link_.steps.empty()) {
     on_step_reply(reply);
+  } else if (reply == kDeferred) {
+    on_deferral();
   } else if (link_.settled > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
     session_.active() ? on_refusal(reply) : settle(queue_[link_.settled], reply);
   } else {
@@ -256,8 +273,9 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
 bool ProxiedConnection::answer_front(std::string_view reply) {
   ensure(!queue_.empty(), "a reply that is no push message has a request");
   const Request& request = queue_.front();
+  std::string cancelled;
   if (request.discards && reply.front() != '-') {
-    reply = answered_.reply_to_cancelled_exec();
+    reply = cancelled = answered_.reply_to_cancelled_exec();
   } else if (request.discards) {
     over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
@@ -291,6 +309,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
 
 void ProxiedConnection::push(std::string_view message) {
   to_client_.append(message);
+  session_.pushed(message);
   if (!message.empty()) end_output(Output::Kind::kPush);
 }
 
@@ -353,7 +372,8 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
 }
 
 void ProxiedConnection::rebuild() {
-  ConnectionState::Move move{.keeps_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
+  ConnectionState::Move move{
+      .knows_watches = handshake_.knows_watches(), .repeats_watches = handshake_.sends_notes() && !lost_, .gap_ms = {}};
   move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, unanswered());
@@ -410,8 +430,13 @@ void ProxiedConnection::on_note(const Note& note) {
     oldest_.rank = note.number(2);
   } else if (note.kind() == "retry-as" && about_oldest) {
     oldest_.retry_as = note.word(2);
+    oldest_.blocked = true;
   } else if (note.kind() == "watched") {
     answered_.watched_at(note.number(2), note.number(3));
+  } else if (note.kind() == "watches") {
+    answered_.describe_watches(note.word(2));
+  } else if (note.kind() == "verified") {
+    answered_.watches_verified(note.number(2));
   } else if (note.kind() == "invalidations") {
     answered_.receive_invalidations();
     if (std::exchange(missed_invalidations_, false)) push(answered_.cache_flush());

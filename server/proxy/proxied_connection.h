@@ -59,7 +59,9 @@ class ProxiedConnection {
   // Sets the monotonic time of the calls that follow.
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
   // Follows proxy-retry-writes.
-  void set_retries_writes(bool retries) { session_.set_wanted(retries && !half_closed_); }
+  void set_retries_writes(bool retries) {
+    if (!half_closed_) session_.set_wanted(retries);
+  }
 
   // ---- The client's side
   void from_client(std::string_view bytes);
@@ -89,6 +91,10 @@ class ProxiedConnection {
   // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
   // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
   [[nodiscard]] bool unread() const;
+  // Tells whether the client is not reading its replies. With several shards only the router knows that.
+  void set_client_unread(bool unread);
+  // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
+  [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply() || !link_.steps.empty(); }
   // Call this when a connection to the presumed leader has been established. `proof` is required unless that is
   // this process's node.
   void connected(std::optional<LinkProof> proof = std::nullopt);
@@ -247,6 +253,8 @@ class ProxiedConnection {
   void on_step_reply(std::string_view reply);
   void finish_rebuild();
   void on_note(const Note& note);
+  void on_deferral();
+  [[nodiscard]] bool must_stay_writable() const;
   void on_refusal(std::string_view reply);
   void note_leader(std::string_view refusal);
   [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }

@@ -17,6 +17,7 @@ using commands::CommandId;
 using enum commands::Where;
 
 constexpr std::uint64_t kRouterWait_ms = 1000;
+constexpr std::uint64_t kBlockedAfter_ms = 1000;  // the leader does not report that WAIT has blocked
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
@@ -28,9 +29,33 @@ constexpr std::string_view kTooLate = "The command did not run: the leader chang
 void ProxiedConnection::hang_up() {
   half_closed_ = true;
   gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
-  end_session();
+  if (!must_stay_writable()) end_session();
   if (searching_ && too_late()) return give_up(kTooLate);
   send_requests();
+}
+
+// Returns true while the proxy may have to resend requests of a client that has half-closed its connection. The leader
+// must still learn soon that a blocked client has gone, or it would pop an element for it.
+bool ProxiedConnection::must_stay_writable() const {
+  if (!session_.may_defer() || queue_.empty()) return false;
+  if (!commands::may_block(*queue_.front().command) || queue_.front().queued) return true;
+  const bool is_last = queue_.size() == 1 && parsed_ == requests_.size();
+  return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kBlockedAfter_ms;
+}
+
+// The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
+// and the watched keys, and gets all of them again.
+void ProxiedConnection::on_deferral() {
+  ensure(link_.ahead == 0 && !matcher_.incomplete(), "a request is deferred whole, and no incomplete one follows it");
+  session_.deferred();
+  queue_.clear();
+  link_.parser = resp::RequestParser::without_limits();
+  link_.held_back = link_.awaits_stream = false;
+  rewind();
+  over_ = !answered_.keeps_transaction();
+  if (over_) return;
+  send_step({.request = std::string(WriteSession::kRetryRequest)});
+  for (Step& step : answered_.rebuild_after_deferral()) send_step(std::move(step));
 }
 
 // Leaves the leader of a session at its first refusal. A node that has redirected a request runs no later one.

@@ -123,14 +123,14 @@ ProxiedConnection& ProxyClient::connect(ShardId shard) {
 // Complete requests from a client that has disconnected still run, as they do on the main port.
 void ProxyClient::exchange() {
   for_each_link([](LeaderLink& link) { link.exchange(); });
-  const bool was_unread = router_ && router_->unread();
+  const bool was_unread = unread();
   if (client_gone_) {
     to_client().clear();
   } else {
     client_.write(to_client());
     client_.read(takes_requests());
   }
-  if (was_unread && !router_->unread()) schedule();
+  if (was_unread && !unread()) schedule();
   std::size_t held = router_ ? router_->held() : 0;
   for_each_link([&held](LeaderLink& link) {
     link.update_socket();

@@ -408,10 +408,10 @@ void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
   }
   if (overtaken || !only_last || !group.resendable) return;
   if (group.watching && (is_exec || group.command->id == CommandId::kWatch)) {
-    // A watched key counts as changed when a slot of the transaction moves.
+    // The watched keys cannot follow the transaction to another shard.
     ProxiedConnection& connection = connections_.connection(group.shard);
     if (!is_exec) connection.break_watch();
-    return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : "+OK\r\n");
+    return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : std::string("+OK\r\n"));
   }
   if (now_ms_ > group.sent_ms + kBlockedAfter_ms && commands::may_block(*group.command)) group.redirects = 0;
   // A refusal without a hint is caused by an earlier request, so it does not count toward this one's limit.

@@ -3,20 +3,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "resp/request.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
+#include "server/store/session_table.h"
 
 namespace redraft::proxy {
 namespace {
 
-// Every node stores a session's replies until they are confirmed. The requests in flight are therefore limited so that
-// their replies take about kStoredBytesMax, if they are as large as recent ones.
-constexpr std::size_t kStoredBytesMax = std::size_t{16} << 20;
-constexpr std::size_t kInFlightMax = 2048;
-constexpr std::size_t kFirstReplyBytes = std::size_t{64} << 10;  // assumed until there are replies
+constexpr std::size_t kWindowMin = 2;
+// A leader of release 0.4.0 stores replies without a limit, so it gets few writes at a time.
+constexpr std::size_t kWindowWithoutBudget = 16;
 // Replies are confirmed together with the next write, or alone once they exceed this size.
-constexpr std::size_t kUnconfirmedBytesMax = std::size_t{4} << 10;
+constexpr std::size_t kUnconfirmedBytesMax = store::SessionTable::kAllowance;
 constexpr std::size_t kBytesPerReply = 32;
 
 }  // namespace
@@ -25,7 +25,7 @@ constexpr std::size_t kBytesPerReply = 32;
 
 std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  return resp::encode_request({"CLIENT", "PROXIED", "SESSION", wanted_ ? "1" : "0", std::to_string(term_),
+  return resp::encode_request({"CLIENT", "PROXIED", "SESSION", wanted_ ? "2" : "0", std::to_string(term_),
                                std::to_string(connection_), misrouted ? "1" : "0"});
 }
 
@@ -33,11 +33,17 @@ void WriteSession::on_step_reply(std::string_view reply) {
   if (take_word(reply) != "+SESSION") return;
   term_ = take_number(reply);
   connection_ = take_number(reply);
-  answered_ = take_number(reply);
+  began_ = answered_ = take_number(reply);
   leader_renames_ = take_number(reply) != 0;
+  leader_defers_ = take_number(reply) != 0;
   active_ = term_ != 0 && offered_;
-  new_read_ = write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
-  recent_reply_ = kFirstReplyBytes;
+  new_read_ = write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
+}
+
+void WriteSession::deferred() {
+  ensure(answered_ >= began_, "a session's requests are answered in order");
+  window_ = std::clamp<std::size_t>(answered_ - began_, kWindowMin, std::max(window_ / 2, kWindowMin));
+  renew();
 }
 
 std::string WriteSession::outcome_request() const {
@@ -59,9 +65,11 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const
   if (state.in_transaction() && state.queues(command)) return Kind::kPredictable;
   if (commands::is_simple(command)) {
     if (command.is(commands::kWrite)) return Kind::kLogged;
-    // A read of several shards is never logged.
-    return routed && command.range.last != command.range.first ? Kind::kRepeatable : Kind::kRead;
+    // A read of several shards is never logged. A leader of release 0.4.0 would log a read of any size.
+    const bool spans_shards = routed && command.range.last != command.range.first;
+    return spans_shards || !leader_defers_ ? Kind::kRepeatable : Kind::kRead;
   }
+  if (command.id == kPfcount) return Kind::kLogged;  // it may store the count
   if (command.id == kExec) return state.exec_writes() ? Kind::kLogged : Kind::kRepeatable;
   if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
   // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.
@@ -81,7 +89,9 @@ bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
   if (kind == Kind::kLogged) {
     if (unrecoverable_ > answered_) return false;
     write_ = number;
-    if (in_flight > 0 && (in_flight >= kInFlightMax || in_flight * recent_reply_ > kStoredBytesMax)) return false;
+    if (in_flight >= (leader_defers_ ? window_ : kWindowWithoutBudget) || (paused_ && !is_begun)) return false;
+    sent_write_ = number;
+    bytes_since_write_ = 0;
   } else if (kind == Kind::kRead && !is_begun) {
     new_read_ = number;
   } else if (kind != Kind::kPredictable) {
@@ -93,17 +103,23 @@ bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
 }
 
 void WriteSession::answered(std::string_view reply) {
-  const bool may_be_stored = ++answered_ <= write_ || reply.starts_with('-');
+  const bool may_be_stored = ++answered_ <= write_ || (!leader_defers_ && reply.starts_with('-'));
   unconfirmed_bytes_ += kBytesPerReply + (may_be_stored ? reply.size() : 0);
-  recent_reply_ = std::max(reply.size(), recent_reply_ - recent_reply_ / 8);
+  bytes_since_write_ += reply.size();
+  window_ = std::min(window_ + 1, kInFlightMax);
 }
 
-std::string WriteSession::take_preface() {
+// Stored replies come before any long reply that is not stored, since the leader logs nothing after an unconfirmed one.
+bool WriteSession::awaits_stored_reply() const {
+  return may_defer() && sent_write_ > answered_ && bytes_since_write_ <= store::SessionTable::kSessionBudget;
+}
+
+std::string WriteSession::take_preface(bool confirms_all) {
   if (!active_) return {};
   const std::uint64_t writes_until = std::exchange(prefaced_write_, write_) != write_ ? write_ : 0;
   if (new_read_ > writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
   const bool logs_reads = std::exchange(new_read_, 0) != 0 && writes_until != 0;
-  if (!logs_reads && unconfirmed_bytes_ <= (writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
+  if (!logs_reads && unconfirmed_bytes_ <= (confirms_all || writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
   unconfirmed_bytes_ = 0;
   return resp::encode_request({"CLIENT", "PROXIED", "SEEN", std::to_string(answered_), std::to_string(writes_until)});
 }

@@ -24,6 +24,9 @@ inline constexpr std::string_view kDismissed = "CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 // The error, always after kNodeSpeaks, for a request that another shard must run. The slot and that shard follow.
 inline constexpr std::string_view kMisrouted = "MISROUTED";
+// The error, always after kNodeSpeaks, for a request of a session that has not run. No later request runs or is
+// answered until the proxy sends CLIENT PROXIED RETRY.
+inline constexpr std::string_view kDeferred = "DEFERRED";
 // The first element of a note: a push message that is meant for the proxy and never reaches its client.
 inline constexpr std::string_view kProxyNote = "proxy-note";
 // The text after the time in a CLIENT ONCE id that a proxy has given to a write of its client.
@@ -58,6 +61,7 @@ struct ProxyLink {
 
   bool wants_session = false;  // the proxy asks for a session in each term
   bool ends_session = false;   // the proxy will not ask what has run on this connection
+  bool awaits_retry = false;   // a request was deferred
   // The newest term in which a request of this connection was logged in a session.
   std::uint64_t recorded_term = 0;
 
@@ -75,21 +79,23 @@ struct ProxyLink {
 // The leader's part of a proxy's session (docs/internals/decisions/0031-proxy-sessions.md). Requests are named by their
 // number on the connection.
 struct ProxySession {
-  struct Reply {
-    std::uint64_t number = 0;
-    std::string text;
-  };
-
   std::uint64_t term = 0;
+  bool may_defer = false;          // the proxy understands kDeferred, and can still send requests
   std::uint64_t confirmed = 0;     // the proxy has the replies up to this request
   std::uint64_t writes_until = 0;  // a write follows the requests up to this one
-  std::uint64_t last_read = 0;     // the newest request that runs as a read
-  // Unconfirmed replies that were made without the log, in order. They are logged if a write follows.
-  std::deque<Reply> unlogged;
+  // The newest request whose reply the proxy could recover after a failover, because the reply is stored or
+  // predictable. `unrecoverable` is the newest one before it for which that is not so.
+  std::uint64_t recoverable = 0;
+  std::uint64_t unrecoverable = 0;
 
-  void keep(std::uint64_t number, std::string_view reply) {
-    if (number <= confirmed) return;
-    unlogged.insert(std::ranges::upper_bound(unlogged, number, {}, &Reply::number), {number, std::string(reply)});
+  void note_recoverable(std::uint64_t number) {
+    if (number > recoverable + 1) unrecoverable = number - 1;
+    recoverable = std::max(recoverable, number);
+  }
+  // Returns true if the request must not be logged yet: it could take effect while the reply of an earlier request is
+  // lost with this leader, and that request cannot be repeated after it.
+  [[nodiscard]] bool needs_confirmation_before(std::uint64_t number) const {
+    return may_defer && number - 1 > confirmed && (number > recoverable + 1 || unrecoverable > confirmed);
   }
 };
 

@@ -75,7 +75,6 @@ struct Pending {
   bool has_id = false;      // CLIENT ONCE came before it
   bool refused = false;     // kRead: a refused write with an id; its only argument is the error
   bool simple = false;      // kRead: it was dispatched in a run, and can be executed in one
-  bool kept = false;        // kRead: a write of the proxy's session may follow, which needs this reply in the log
   bool prefetched = false;  // kRead: its keys are on their way into the cache
   const commands::Command* command = nullptr;
   std::uint64_t batch = 0;   // kWrite: its batch. kRead: runs at the apply of this batch (0: by its round)
@@ -127,6 +126,8 @@ struct Watched {
   commands::WatchedKey seen;
   std::uint32_t shard = 0;    // the shard that `seen` refers to, if that is another one
   std::uint64_t request = 0;  // for another shard's key: the number of its WATCH
+
+  void fields(auto& codec) { codec(key, seen.db, seen.absent, seen.deadline_ms, seen.index, shard); }
 };
 
 // What a client listens to (redis.io/commands/subscribe). Names in order, so that leaving all of them has one.
@@ -229,14 +230,6 @@ class Session {
   // Returns true if the session waits for no reply and can dispatch its next request.
   [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
   [[nodiscard]] bool awaits_write() const { return !pending.empty() && pending.front().kind == Pending::Kind::kWrite; }
-  // Returns true if the proxy may send a write before it has the reply of the command that is being dispatched as a
-  // read. That write then waits for the reply.
-  [[nodiscard]] bool keeps_reply_of(const commands::Command& read) {
-    ProxySession* const own = proxy.session.get();
-    if (own == nullptr || (read.is(commands::kReadonly) && command_number > own->writes_until)) return false;
-    own->last_read = command_number;
-    return true;
-  }
   // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
   [[nodiscard]] std::uint64_t writes_up_to() const {
     return std::max(writes.last_index, proxy.link != nullptr ? proxy.link->inherited_index : 0);
@@ -258,6 +251,8 @@ class Session {
   std::map<std::string, WithheldCommand, std::less<>> withheld;  // by marker; kept until the command has run
   std::size_t withheld_bytes = 0;                                // the size of the arguments in `withheld`
   std::vector<Watched> watched;
+  // Whether a watched key has changed while this node was not observing it, for example at an earlier leader.
+  store::Change unobserved_change = store::Change::kNo;
 
   // ---- Blocking commands
 

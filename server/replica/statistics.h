@@ -47,6 +47,7 @@ struct Statistics {
   Rate syncs;
   Rate turns;  // of the loop
   Rate turns_us;
+  std::uint64_t proxy_deferrals = 0;  // how often a proxy was told to send requests again
   std::uint64_t lost_writes = 0;     // proposed here, and then refused or in doubt
   std::uint64_t leader_changes = 0;  // elections that this node has seen the end of
   std::uint64_t expired_keys = 0;

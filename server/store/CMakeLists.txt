@@ -7,5 +7,5 @@ add_library(store
   stream_node.cc stream_producers.cc stream_walk.cc
   waiters.cc walk.cc snapshot_key_reader.cc watch_table.cc array.cc array_chunk.cc
   change_history.cc journal.cc json.cc session_table.cc value_types.cc
-  lock_table.cc shard_state.cc slot_set.cc slot_table.cc store_slots.cc)
+  lock_table.cc shard_state.cc slot_set.cc slot_table.cc store_slots.cc store_watch.cc)
 target_link_libraries(store PUBLIC basics json resp PkgConfig::xxhash)

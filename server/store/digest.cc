@@ -99,6 +99,7 @@ std::string Store::digest_of_rest(std::string_view more, bool with_replies) cons
   Digest digest;
   digest.add(describe_rest(with_replies));
   digest.add(more);
+  if (change_history_.is_replicated()) digest.add(change_history_.summary());
   if (!session_table_.empty()) digest.add(session_table_.encode(false));
   return digest.hex();
 }

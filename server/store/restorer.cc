@@ -60,6 +60,7 @@ Status Restorer::store_record(std::string_view body) {
   store_ = std::make_unique<Store>(Options{static_cast<std::uint32_t>(databases), seed});
   store_->clock_.applied_ms = clock;
   store_->index_ = index;
+  store_->change_history_.forget(index);
   if (!store_->watch_table_.decode(body)) return malformed("WATCH table");
   std::uint64_t settings = 0;
   if (!take_number(body, settings)) return malformed("settings");
@@ -67,8 +68,11 @@ Status Restorer::store_record(std::string_view body) {
     std::string_view name;
     std::string_view value;
     if (!take_bytes(body, name) || !take_bytes(body, value)) return malformed("setting");
-    if (name == SessionTable::kSetting) {
+    if (name == SessionTable::kSetting || name == SessionTable::kChargedSetting) {
+      if (name == SessionTable::kChargedSetting) store_->session_table_.begin_charging();
       if (!store_->session_table_.decode(value)) return malformed("table of proxy sessions");
+    } else if (name == ChangeHistory::kSetting) {
+      if (!store_->change_history_.decode(value)) return malformed("history of changes");
     } else if (!name.starts_with(IdempotencyTable::kPrefix)) {
       store_->settings_.emplace(name, value);
     } else if (!store_->idempotency_table_.restore_setting(name, value)) {

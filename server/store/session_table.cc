@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "resp/number.h"
 #include "server/store/codec.h"
 
 namespace redraft::store {
@@ -24,9 +26,8 @@ SessionTable::Session* SessionTable::look_up(const Key& key, std::uint64_t confi
 void SessionTable::confirm(Session& session, std::uint64_t confirmed) {
   while (!session.replies.empty() && session.replies.front().first <= confirmed) {
     Reply& oldest = session.replies.front();
-    const std::size_t bytes = (std::min(oldest.number, confirmed) - oldest.first + 1) * oldest.text.size();
-    session.bytes -= bytes;
-    reply_bytes_ -= bytes;
+    const std::uint64_t count = std::min(oldest.number, confirmed) - oldest.first + 1;
+    set_totals(session, session.bytes - count * oldest.text.size(), session.charge - count * oldest.charge);
     if (oldest.number <= confirmed) {
       session.replies.pop_front();
     } else {
@@ -35,8 +36,63 @@ void SessionTable::confirm(Session& session, std::uint64_t confirmed) {
   }
 }
 
-void SessionTable::append(Session& session, std::uint64_t number, std::string_view reply) {
-  session.replies.push_back({number, number, std::string(reply)});
+// Counts only what all nodes and releases agree on. Numbers can differ between nodes, as those of PUBLISH and DBSIZE
+// do, and a later release may reword an error. The result exceeds the reply's size by at most kPerReply.
+std::size_t SessionTable::charge_of(std::string_view reply) {
+  constexpr std::size_t kPerReply = 32;
+  constexpr std::size_t kPerElement = 3;
+  constexpr std::size_t kLineUnit = 1024;
+  std::size_t charge = kPerReply;
+  if (reply.size() < kLineUnit && (reply.starts_with('+') || reply.starts_with(':'))) return charge + kPerElement;
+  while (!reply.empty()) {
+    const std::string_view line = reply.substr(0, reply.find('\r'));
+    const bool has_body = line.starts_with('$') || line.starts_with('=') || line.starts_with('!');
+    const std::size_t body = has_body ? resp::parse_uint64(line.substr(1)).value_or(0) : 0;
+    const bool is_null = line == "$-1";
+    charge += kPerElement + body + line.size() / kLineUnit * kLineUnit;
+    reply.remove_prefix(std::min(reply.size(), line.size() + 2 + (has_body && !is_null ? body + 2 : 0)));
+  }
+  return charge;
+}
+
+inline std::string_view SessionTable::text_to_keep(const Session& session, std::string_view reply) const {
+  const bool fits = reply_bytes_ < kBytesMax || session.bytes + reply.size() <= kAllowance;
+  return fits || reply.size() <= kReplyLost.size() ? reply : kReplyLost;
+}
+
+inline void SessionTable::set_totals(Session& session, std::size_t bytes, std::size_t charge) {
+  reply_bytes_ += bytes - std::exchange(session.bytes, bytes);
+  charge_ += std::max(charge, kAllowance) - std::max(std::exchange(session.charge, charge), kAllowance);
+  if (charge_ < kBudget) exhausted_ms_ = 0;
+}
+
+void SessionTable::store(Session& session, std::uint64_t number, std::string_view reply, std::size_t charge) {
+  const std::string_view text = text_to_keep(session, reply);
+  Reply* const newest = session.replies.empty() ? nullptr : &session.replies.back();
+  ensure(newest == nullptr || newest->number < number, "a session's requests are applied in order, and once each");
+  if (newest != nullptr && newest->number + 1 == number && newest->charge == charge && !text.empty() &&
+      newest->text == text) {
+    newest->number = number;
+  } else {
+    session.replies.push_back({number, number, std::string(text), charge});
+  }
+  session.last = number;
+  set_totals(session, session.bytes + text.size(), session.charge + charge);
+}
+
+// A proxy that returns later still learns which of its requests have run.
+void SessionTable::drop_unconfirmed() {
+  for (auto& [key, session] : sessions_) {
+    if (session.charge <= kAllowance) continue;
+    std::size_t bytes = 0;
+    for (Reply& reply : session.replies) {
+      if (reply.text.size() > kReplyLost.size()) std::string(kReplyLost).swap(reply.text);
+      reply.charge = 0;
+      bytes += reply.count() * reply.text.size();
+    }
+    set_totals(session, bytes, 0);
+  }
+  ensure(charge_ == 0, "only sessions beyond their allowance use the common budget");
 }
 
 void SessionTable::complete(const Request& request, std::string_view reply) {
@@ -45,9 +101,8 @@ void SessionTable::complete(const Request& request, std::string_view reply) {
   Session& session = found->second;
   const auto awaited = std::ranges::lower_bound(session.replies, request.number, {}, &Reply::number);
   if (awaited == session.replies.end() || awaited->number != request.number || !awaited->text.empty()) return;
-  awaited->text = reply.empty() ? kReplyLost : reply;
-  session.bytes += awaited->text.size();
-  reply_bytes_ += awaited->text.size();
+  awaited->text = reply.empty() ? kReplyLost : text_to_keep(session, reply);
+  set_totals(session, session.bytes + awaited->text.size(), session.charge);
 }
 
 // ---- Blocking commands
@@ -88,7 +143,7 @@ void SessionTable::erase(Sessions::iterator session) {
     blocked_.erase(key.connection);
   }
   closed_.erase({session->second.closed_ms, key});
-  reply_bytes_ -= session->second.bytes;
+  set_totals(session->second, 0, 0);
   recent_ = nullptr;
   sessions_.erase(session);
 }
@@ -100,10 +155,13 @@ void SessionTable::begin_term(std::uint64_t term, std::uint64_t now_ms) {
   expired_.erase(expired_.lower_bound(first), expired_.end());
   if (forgotten_ >= first) forgotten_ = {};
   blocked_.clear();
+  exhausted_ms_ = 0;  // the proxies have yet to ask this leader for their replies
   for (const auto& [key, session] : sessions_) close(key, now_ms);
 }
 
 void SessionTable::expire(std::uint64_t now_ms) {
+  if (charge_ >= kBudget && exhausted_ms_ == 0) exhausted_ms_ = now_ms;
+  if (exhausted_ms_ != 0 && now_ms >= exhausted_ms_ + kExhaustedMax_ms) drop_unconfirmed();
   while (!closed_.empty() && closed_.begin()->first + kClosedKept_ms <= now_ms) {
     const Key key = closed_.begin()->second;
     end(key);
@@ -118,6 +176,7 @@ void SessionTable::expire(std::uint64_t now_ms) {
 
 std::string SessionTable::encode(bool with_replies) const {
   Encoder to;
+  if (charges_) to(exhausted_ms_);
   to.number(forgotten_.term).number(forgotten_.connection).number(expired_.size());
   for (const Key& key : expired_) to.number(key.term).number(key.connection);
   to.number(blocked_.size());
@@ -127,11 +186,16 @@ std::string SessionTable::encode(bool with_replies) const {
     to.number(key.term).number(key.connection).number(session.last).number(session.token);
     // Each reply is written by itself, because their grouping depends on texts that may differ between nodes.
     std::uint64_t count = 0;
-    for (const Reply& reply : session.replies) count += reply.number - reply.first + 1;
-    to.number(session.commit_token).number(session.closed_ms).number(count);
+    for (const Reply& reply : session.replies) count += reply.count();
+    to.number(session.commit_token).number(session.closed_ms);
+    if (charges_) to(session.deferred);
+    to.number(count);
     for (const Reply& reply : session.replies) {
       const std::string_view text = with_replies ? std::string_view(reply.text) : "";
-      for (std::uint64_t i = 0; i <= reply.number - reply.first; ++i) to.number(reply.first + i).bytes(text);
+      for (std::uint64_t i = 0; i < reply.count(); ++i) {
+        to.number(reply.first + i).bytes(text);
+        if (charges_) to(reply.charge);
+      }
     }
   }
   return to.take();
@@ -139,6 +203,7 @@ std::string SessionTable::encode(bool with_replies) const {
 
 bool SessionTable::decode(std::string_view bytes) {
   Decoder from(bytes);
+  const std::uint64_t exhausted_ms = charges_ ? from.number() : 0;
   forgotten_ = {from.number(), from.number()};
   for (std::uint64_t left = from.number(); left > 0 && from.ok(); --left)
     expired_.insert(Key{from.number(), from.number()});
@@ -153,13 +218,17 @@ bool SessionTable::decode(std::string_view bytes) {
     Session& session = added->second;
     const std::uint64_t last = from.number();
     from(session.token, session.commit_token, session.closed_ms);
+    if (charges_) from(session.deferred);
     for (std::uint64_t left = from.number(); left > 0 && from.ok(); --left) {
       const std::uint64_t number = from.number();
-      add(session, number, from.bytes());
+      const std::string_view text = from.bytes();
+      if (!session.replies.empty() && number <= session.last) return false;
+      store(session, number, text, charges_ ? from.number() : 0);
     }
     session.last = last;
     if (session.closed_ms != 0) closed_.emplace(session.closed_ms, key);
   }
+  exhausted_ms_ = exhausted_ms;
   return from.done();
 }
 

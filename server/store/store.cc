@@ -66,6 +66,7 @@ void Store::seed_hashes(std::uint64_t seed) {
   }
   // What WATCH looked at before has no place under the new seed: all of it counts as changed.
   watch_table_.touch_all(index_);
+  change_history_.forget(index_);
   shared_.hash_seed = seed;
 }
 
@@ -76,6 +77,7 @@ void Store::adopt_hash_seed(std::uint64_t seed) {
   all.add({0, kSlotCount - 1});
   drop_slots(all);
   watch_table_.touch_all(index_);
+  change_history_.forget(index_);
   shared_.hash_seed = seed;
 }
 
@@ -427,7 +429,9 @@ void Store::drop_staged() {
 void Store::touch(std::uint32_t db, std::string_view name) {
   if (rehearses_) return;
   ++change_count_;
-  watch_table_.touch(watch_hash(db, name), index_);
+  const std::uint64_t hash = watch_hash(db, name);
+  watch_table_.touch(hash, index_);
+  change_history_.record(hash, index_);
   if (access_clock_.counts_only_changes()) {
     if (const Place found = place(db, name)) access_clock_.note_change(*found.key());
   }
@@ -439,27 +443,16 @@ void Store::touch(std::uint32_t db, std::string_view name) {
   note_mutation(db, name, true);
 }
 
-void Store::touch_database(std::uint32_t db) {
+void Store::touch_database(std::uint32_t db, bool was_flushed) {
   ++change_count_;
   watch_table_.touch_database(db, index_);
+  if (!was_flushed) change_history_.record(ChangeHistory::replacement_hash(db), index_);
   if (waiters_.any()) waiters_.mark_database(db);
   if (readers_ != nullptr) readers_->database_changed(db);
   if (watched_ != nullptr) watched_->database_changed(db);
   if (changes_ != nullptr) changes_->database_changed(db);
   if (effects_ != nullptr) effects_->database_changed(db);
   if (mutations_ != nullptr) mutations_->database_mutated();
-}
-
-bool Store::changed_since(std::uint32_t db, std::string_view name, std::uint64_t index) const {
-  if (shards_.active()) {
-    const SlotTable::Slot& slot = shards_.slots.at(slot_of(name));
-    if (!slot.served || slot.arrived > index) return true;
-  }
-  return watch_table_.changed_since(db, watch_hash(db, name), index);
-}
-
-std::size_t Store::watch_place(std::uint32_t db, std::string_view name) const {
-  return WatchTable::place_of(watch_hash(db, name));
 }
 
 std::uint64_t Store::watch_hash(std::uint32_t db, std::string_view name) const {

@@ -16,6 +16,7 @@
 #include "server/store/access_clock.h"
 #include "server/store/audit_range.h"
 #include "server/store/breather.h"
+#include "server/store/change_history.h"
 #include "server/store/database.h"
 #include "server/store/field_expiry_report.h"
 #include "server/store/hash.h"
@@ -217,15 +218,23 @@ class Store {
 
   // ---- WATCH
   void touch(std::uint32_t db, std::string_view name);
-  void touch_database(std::uint32_t db);
+  void touch_database(std::uint32_t db, bool was_flushed = false);  // or else replaced by another
+  // Returns true if another shard serves the key, or has served it after the entry `index`.
+  [[nodiscard]] bool has_moved_since(std::string_view name, std::uint64_t index) const;
+  // May return true for an unchanged key, but never false for a changed one.
   [[nodiscard]] bool changed_since(std::uint32_t db, std::string_view name, std::uint64_t index) const;
+  // Tells exactly whether a key has changed after the entry `index`, apart from its expiry. `existed` describes the key
+  // at that time. The result is provisional if the function adds to `questions`, which `change_history` answers.
+  [[nodiscard]] Change change_since(std::uint32_t db, std::string_view name, std::uint64_t index, bool existed,
+                                    std::vector<ChangeHistory::Question>& questions) const;
+  [[nodiscard]] const ChangeHistory& change_history() const { return change_history_; }
+  void replicate_change_history() { change_history_.begin_replicating(index_); }  // call it before `begin_entry`
   // Counts changes for the `save` directive: each call of `touch`, `touch_database` and `count_change`. Node-local.
   [[nodiscard]] std::uint64_t change_count() const { return change_count_; }
   void count_change() { ++change_count_; }
   // Subtracts one change. LMOVE calls this because it touches two keys, but Redis counts it as one change.
   void discount_change() { --change_count_; }
-  // Keys with the same one collide.
-  [[nodiscard]] std::size_t watch_place(std::uint32_t db, std::string_view name) const;
+  [[nodiscard]] std::size_t watch_place(std::uint32_t db, std::string_view name) const;  // equal for keys that collide
 
   // nullptr: nobody, and it costs one branch.
   void observe_changes(Observer* observer) { changes_ = observer; }
@@ -483,6 +492,7 @@ class Store {
   mutable std::uint64_t read_misses_ = 0;
   std::uint64_t change_count_ = 0;
   WatchTable watch_table_;
+  ChangeHistory change_history_;
   Waiters waiters_;
   Scripts scripts_;
   IdempotencyTable idempotency_table_;

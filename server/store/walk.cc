@@ -77,15 +77,20 @@ void Store::write_store_record() {
   put_number(body, planted::is(planted::Bug::kSnapshotWithoutClock) ? 0 : clock_.applied_ms);
   put_number(body, index_);
   watch_table_.encode(body);
-  put_number(body, settings_.size() + idempotency_table_.setting_count() + (session_table_.empty() ? 0 : 1));
+  put_number(body, settings_.size() + idempotency_table_.setting_count() + (session_table_.empty() ? 0 : 1) +
+                       (change_history_.is_replicated() ? 1 : 0));
   for (const auto& [name, value] : settings_) {
     put_bytes(body, name);
     put_bytes(body, value);
   }
   idempotency_table_.append_settings(body, true);
   if (!session_table_.empty()) {
-    put_bytes(body, SessionTable::kSetting);
+    put_bytes(body, session_table_.setting());
     put_bytes(body, session_table_.encode(!planted::is(planted::Bug::kSnapshotWithoutReplies)));
+  }
+  if (change_history_.is_replicated()) {
+    put_bytes(body, ChangeHistory::kSetting);
+    put_bytes(body, change_history_.encode());
   }
   put_number(body, next_user_);
   put_number(body, users_.size());

@@ -25,7 +25,13 @@ class WatchTable {
   // As if every key had changed.
   void touch_all(std::uint64_t index);
   [[nodiscard]] bool changed_since(std::uint32_t db, std::uint64_t hash, std::uint64_t index) const {
-    return databases_[db] > index || places_[place_of(hash)] > index;
+    return database_changed_since(db, index) || place_changed_since(hash, index);
+  }
+  [[nodiscard]] bool database_changed_since(std::uint32_t db, std::uint64_t index) const {
+    return databases_[db] > index;
+  }
+  [[nodiscard]] bool place_changed_since(std::uint64_t hash, std::uint64_t index) const {
+    return places_[place_of(hash)] > index;
   }
 
   // docs/internals/store-format.md, the store record.
@@ -34,7 +40,7 @@ class WatchTable {
   [[nodiscard]] bool decode(std::string_view& from);
 
  private:
-  // While a thousand other keys change, one EXEC in 130 aborts by a collision.
+  // While a thousand other keys change, one watched key in 130 has to be looked up in ChangeHistory.
   static constexpr std::size_t kPlaces = 131072;
 
   std::vector<std::uint64_t> places_;

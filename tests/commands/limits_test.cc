@@ -43,6 +43,8 @@ TEST(Allocation, GetSetAndIncrNeedNone) {
     execute(context);
     return allocation_count() - before;
   };
+  // The history of changes grows until it is full.
+  for (std::size_t i = 0; i < store::ChangeHistory::kWordsMax; ++i) store.touch(0, "other");
   run({"SET", "key:000000000001", value});
   run({"SET", "counter", "1000000"});
   EXPECT_EQ(run({"SET", "key:000000000001", value}), 0u);

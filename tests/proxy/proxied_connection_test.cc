@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "resp/reply_reader.h"
 #include "resp/request.h"
+#include "server/commands/watch.h"
 #include "server/proxy/shared_reads.h"
 
 namespace redraft::proxy {
@@ -278,13 +279,14 @@ TEST_F(ProxiedConnectionTest, AnOpenTransactionContinuesAtTheNextLeader) {
   EXPECT_EQ(proxied_.to_client(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
 }
 
-TEST_F(ProxiedConnectionTest, KeysWatchedAtACrashedLeaderCountAsChanged) {
+TEST_F(ProxiedConnectionTest, ExecFailsIfNoLeaderCanCheckTheWatchedKeys) {
   ask({"WATCH", "x"});
   settle();
   kill_leader();
   for (const std::string_view word : {"MULTI", "EXEC", "MULTI", "EXEC"}) ask({word});
   settle();
-  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+OK\r\n*-1\r\n+OK\r\n*0\r\n");
+  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+OK\r\n-EXECABORT Transaction discarded because of: " +
+                                      std::string(commands::kWatchLost) + "\r\n+OK\r\n*0\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, TheNextConnectionHasTheSameState) {
@@ -456,7 +458,7 @@ class SessionTest : public ProxiedConnectionTest {
 TEST_F(SessionTest, ARedirectMovesThePipelineWithoutWaitingForItsOtherReplies) {
   proxied_.from_leader("-MOVED 0 b:1\r\n");
   EXPECT_EQ(proxied_.leader(), "b:1");
-  EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "SESSION", "1", "7", "1", "0"}));
+  EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "SESSION", "2", "7", "1", "0"}));
   proxied_.from_leader("+SESSION 8 1 1 0\r\n");
   EXPECT_TRUE(
       proxied_.to_leader().ends_with(resp::encode_request({"INCR", "x"}) + resp::encode_request({"INCR", "y"})));

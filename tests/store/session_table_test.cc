@@ -68,14 +68,55 @@ void change_sessions(SessionTable& table, Random& random, std::uint64_t term, st
   if (session != nullptr) table.add(*session, step + 1, std::string(1 + random.below(std::uint64_t{2}), 'r'));
 }
 
+std::string bulk_of(std::size_t size) {
+  return '$' + std::to_string(size) + "\r\n" + std::string(size, 'x') + "\r\n";
+}
+
+TEST(SessionTable, ASessionHasNoBudgetUntilItsRepliesAreConfirmed) {
+  SessionTable table;
+  table.begin_charging();
+  table.add(*table.open({1, 7}, 0), 1, bulk_of(SessionTable::kSessionBudget));
+  EXPECT_FALSE(table.has_budget_for(*table.open({1, 7}, 0)));
+  EXPECT_TRUE(table.has_budget_for(*table.open({1, 8}, 0)));
+  EXPECT_TRUE(table.has_budget_for(*table.open({1, 7}, 1)));
+  EXPECT_EQ(table.charge(), 0U);
+}
+
+TEST(SessionTable, RepliesThatDifferBetweenNodesHaveTheSameCharge) {
+  const auto charge_of = [](std::string_view reply) {
+    SessionTable table;
+    table.begin_charging();
+    table.add(*table.open({1, 7}, 0), 1, reply);
+    return table.find({1, 7})->charge;
+  };
+  EXPECT_EQ(charge_of("*2\r\n:0\r\n-ERR one text\r\n"), charge_of("*2\r\n:1000\r\n-ERR another text\r\n"));
+}
+
+TEST(SessionTable, FailedProxiesLoseTheirRepliesIfTheyHoldTheWholeBudget) {
+  SessionTable table;
+  table.begin_charging();
+  table.add(*table.open({1, 7}, 0), 1, bulk_of(SessionTable::kBudget + SessionTable::kAllowance));
+  table.add(*table.open({1, 8}, 0), 1, bulk_of(100));
+  table.expire(1000);
+  table.expire(1000 + SessionTable::kExhaustedMax_ms - 1);
+  EXPECT_FALSE(table.has_budget_for(*table.find({1, 8})));
+  table.expire(1000 + SessionTable::kExhaustedMax_ms);
+  EXPECT_TRUE(table.has_budget_for(*table.find({1, 8})));
+  EXPECT_EQ(table.find({1, 7})->replies.front().text, SessionTable::kReplyLost);
+  EXPECT_EQ(table.find({1, 8})->replies.front().text, bulk_of(100));
+}
+
 TEST(SessionTable, ATableFromASnapshotContinuesLikeTheOriginal) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    const bool charges = seed % 2 == 0;
     SessionTable original;
+    if (charges) original.begin_charging();
     Random first(seed);
     Random second(seed);
     std::string snapshot;
     for (std::uint64_t step = 0; step < 400; ++step) {
       SessionTable restored;
+      if (charges) restored.begin_charging();
       ASSERT_TRUE(step == 0 || restored.decode(snapshot));
       const std::uint64_t term = 2 + step / 50;
       for (SessionTable* const table : {&original, &restored}) {

@@ -121,6 +121,7 @@ void ClientLayer::end_waits() {
   pause_.end_if_due();
   proxied_.turn();
   proxy_sessions_.turn();
+  watched_keys_.turn();
   identity_gate_.turn();
   startup_wait_.release();
   const bool is_sharded = state_.store()->shards().active();

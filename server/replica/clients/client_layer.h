@@ -269,7 +269,7 @@ class ClientLayer final : public GroupClients {
 
   // Writes
   Proposer proposer_{services_};
-  ProxySessions proxy_sessions_{services_, proxied_, closer_, ready_, proposer_};
+  ProxySessions proxy_sessions_{services_, proxied_, closer_, ready_, proposer_, watched_keys_};
   ForwardedChanges forwarded_changes_{services_, ready_, redirects_, proposer_};
   MemoryAdmission memory_{services_, refusals_, proposer_};
   Writes writes_{services_, backpressure_, redirects_, min_replicas_,  idempotency_,
@@ -287,8 +287,8 @@ class ClientLayer final : public GroupClients {
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
   BlockedClients blocked_{services_, proxied_, redirects_, proposer_, reply_order_};
   LostWrites lost_writes_{services_, redirects_, proposer_, reply_order_};
-  AppliedReplies applied_replies_{services_,       running_, pushes_,  tracking_,    monitors_,
-                                  redis_replicas_, events_,  blocked_, idempotency_, reply_order_};
+  AppliedReplies applied_replies_{services_, running_, pushes_,      tracking_,    monitors_,      redis_replicas_,
+                                  events_,   blocked_, idempotency_, reply_order_, proxy_sessions_};
 
   // Dispatch
   LocalCommands local_commands_{services_, actions_, pushes_, closer_};

@@ -36,15 +36,15 @@ std::string ClientOutput::release_reply(SessionId session) {
 
 void ClientOutput::answer(Session& session, const std::function<void(resp::Writer&)>& write) {
   // A proxy can tell by itself that MULTI and queued commands were accepted.
-  const auto keep_for_session = [&session](std::string_view reply) {
-    const bool is_refusal = reply.starts_with('-') || reply.starts_with('_') || reply.starts_with("*-1");
-    if (session.proxy.session != nullptr && is_refusal) session.proxy.session->keep(session.command_number, reply);
+  const auto note_if_predictable = [&session](std::string_view reply) {
+    if (session.proxy.session == nullptr || (reply != "+OK\r\n" && reply != "+QUEUED\r\n")) return;
+    session.proxy.session->note_recoverable(session.command_number);
   };
   if (session.pending.empty()) {
     const Reply written(*this, session, session.silent);
     const std::size_t begin = session.output().size();
     write(session.writer());
-    return keep_for_session(session.output_from(begin));
+    return note_if_predictable(session.output_from(begin));
   }
   Pending pending{.kind = Pending::Kind::kReply, .silent = session.silent, .number = session.command_number};
   pending.offset = session.arena.size();
@@ -52,7 +52,7 @@ void ClientOutput::answer(Session& session, const std::function<void(resp::Write
   write(writer);
   pending.size = session.arena.size() - pending.offset;
   session.pending.push_back(pending);
-  keep_for_session(std::string_view(session.arena).substr(pending.offset));
+  note_if_predictable(std::string_view(session.arena).substr(pending.offset));
 }
 
 // Commands from this process itself, and the proxy port's handshake, are not user load and are left out of all

@@ -93,7 +93,8 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
     run = {};
     return pass_stages(session, command, arguments);
   }
-  if (command->is(commands::kWrite) || (session.proxy.session != nullptr && proxy_sessions_.logs_read(session))) {
+  if (command->is(commands::kWrite) ||
+      (session.proxy.session != nullptr && proxy_sessions_.logs_read(session, *command, arguments))) {
     return handlers_.writes.propose(session, command->id, *command, arguments);
   }
   handlers_.reads.add_simple(session, *command, arguments);
@@ -101,7 +102,13 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
 }
 
 bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
-  if (ProxySessions::is_own(session, arguments)) return proxy_sessions_.serve(session, arguments);
+  if (session.proxy.link != nullptr) {
+    if (ProxySessions::is_own(session, arguments)) return proxy_sessions_.serve(session, arguments);
+    if (session.proxy.link->awaits_retry) {
+      ++session.command_number;
+      return true;
+    }
+  }
   session.silent = session.options.reply_mode != ReplyMode::kOn;
   const bool skip_once = session.options.reply_mode == ReplyMode::kSkip;
   ++session.command_number;
@@ -249,7 +256,7 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
   };
   if (!group_.leading() && !answered_here()) return redirects_.redirect_or_hold(session, command, arguments);
   if (command.is(commands::kWrite) || (commands::changes_scripts(command) && !loads_here) ||
-      changes_count(session, command, arguments) || logs_read(session, command)) {
+      changes_count(session, command, arguments) || logs_read(session, command, arguments)) {
     return handlers_.writes.propose(session, command.id, command, arguments);
   }
   if (commands::is_script_call(command) && !command.is(commands::kReadonly)) {
@@ -261,9 +268,9 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
   return true;
 }
 
-bool Dispatcher::logs_read(const Session& session, const Command& command) const {
+bool Dispatcher::logs_read(const Session& session, const Command& command, Arguments arguments) const {
   return session.proxy.session != nullptr && commands::is_simple(command) && session.idempotency_key.empty() &&
-         proxy_sessions_.logs_read(session);
+         proxy_sessions_.logs_read(session, command, arguments);
 }
 
 // Returns true if PFCOUNT must be logged because it will update the key's cached cardinality. A pending write on the

@@ -101,7 +101,10 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     // is stored under its CLIENT ONCE id.
     const bool changed = numbers[0] == 0 || watched_keys_changed(session, numbers[0], numbers[1]);
     const bool aborts = numbers[0] == 0 || (changed && group_.state().store()->shards().several);
-    if (aborts) session.watched.push_back({.key = {}, .seen = {.db = commands::WatchedKey::kAlwaysChanged}});
+    if (aborts) {
+      session.watched.push_back({.key = {}, .seen = {.db = commands::WatchedKey::kNeverKnown}});
+      session.unobserved_change = store::Change::kUnknown;
+    }
     return reply.integer(aborts ? 2 : changed ? 1 : 0);
   }
   reply.error("ERR syntax error");
@@ -109,8 +112,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS. The last number of the reply says that this release has ADDRESS, SHARED, FOR and
-// sessions. This node's signature follows if the proxy has sent a proof.
+// is 1 if the client uses TLS. The last number of the reply is 1 for a release with ADDRESS, SHARED, FOR and
+// sessions, and 2 if it also has WATCHES. This node's signature follows if the proxy has sent a proof.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
@@ -130,7 +133,7 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
   const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
-  reply.simple(fmt::format("{} {} {} {} 1{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
+  reply.simple(fmt::format("{} {} {} {} 2{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
                            signature ? ' ' + *signature : ""));
   if (transferring_) note(session, {"transfer"});
 }
@@ -274,9 +277,9 @@ void ProxiedClients::pop_blocked(Session& session) {
   report_blocked(session);
 }
 
-// With several shards, the proxy passes on a client's disconnect only when it knows that no later request will run.
+// The proxy passes on a client's disconnect only when it knows that no later request will run.
 void ProxiedClients::report_blocked(Session& session) {
-  if (session.proxy.link != nullptr && session.proxy.sharded) note(session, {"blocked"});
+  if (session.proxy.sharded || !session.input.empty()) note(session, {"blocked"});
 }
 
 void ProxiedClients::pop_interrupted(Session& session, std::uint64_t count) {
@@ -298,6 +301,10 @@ void ProxiedClients::key_watched(Session& session) {
   // an expiry time.
   if (seen.deadline_ms == 0 && session.watched.size() > 1) return;
   note(session, {"watched", std::to_string(seen.index), std::to_string(seen.deadline_ms)});
+}
+
+void ProxiedClients::watches_verified(Session& session) {
+  note(session, {"verified", std::to_string(group_.state().applied().value)});
 }
 
 void ProxiedClients::tracking_redirected(Session& receiver) {

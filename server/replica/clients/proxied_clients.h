@@ -47,7 +47,9 @@ class ProxiedClients {
   // together with the `count` of the proxied clients that were blocked.
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
-  void key_watched(Session& session);
+  void key_watched(Session& session);  // for a proxy of release 0.4.0, and for a next leader of that release
+  void describe_watches(Session& session, std::string_view description) { note(session, {"watches", description}); }
+  void watches_verified(Session& session);
   void tracking_redirected(Session& receiver);
   void pop_blocked(Session& session);
   void report_blocked(Session& session);

@@ -9,6 +9,7 @@
 
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/short_reads.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/session_marks.h"
 
@@ -20,16 +21,17 @@ namespace {
 
 // No client waits for the end of a session or for a confirmation, so they share entries with other commands.
 constexpr std::uint64_t kSessionChangeDelay_us = 100'000;
-// Stored replies up to this size stay until the session's next write confirms them.
-constexpr std::size_t kIdleReplyBytesMax = std::size_t{4} << 10;
+// The value of SESSION's first number with which a proxy says that it understands kDeferred.
+constexpr std::uint64_t kWantedWithDeferral = 2;
 
 }  // namespace
 
 ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& proxied, Closer& closer, ReadyQueue& ready,
-                             Proposer& proposer)
+                             Proposer& proposer, WatchedKeys& watched_keys)
     : settings_(services.settings),
       group_(services.group),
       state_(services.state),
+      statistics_(services.statistics),
       self_(services.self),
       now_(services.now),
       sessions_(services.sessions),
@@ -37,14 +39,16 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
       proxied_(proxied),
       closer_(closer),
       ready_(ready),
-      proposer_(proposer) {}
+      proposer_(proposer),
+      watched_keys_(watched_keys) {}
 
 // OUTCOME reveals the replies of another connection, so it counts only right after a proven handshake.
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
   if (arguments[0] != "CLIENT" || session.proxy.proven_request == 0) return false;
   if (arguments[2] == "OUTCOME") return arguments.size() == 6 && session.command_number == session.proxy.proven_request;
-  return (arguments[2] == "SEEN" && arguments.size() == 5) || (arguments[2] == "SESSION" && arguments.size() == 7) ||
-         (arguments[2] == "END" && arguments.size() == 3);
+  return ((arguments[2] == "SEEN" || arguments[2] == "WATCHES") && arguments.size() == 5) ||
+         (arguments[2] == "SESSION" && arguments.size() == 7) ||
+         ((arguments[2] == "END" || arguments[2] == "RETRY") && arguments.size() == 3);
 }
 
 bool ProxySessions::serve(Session& session, Arguments arguments) {
@@ -52,21 +56,40 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
   if (arguments[2] == "SEEN") {
     if (session.proxy.session != nullptr) confirm(session, number(3), number(4));
   } else if (arguments[2] == "END") {
-    session.proxy.link->ends_session = true;
-    if (session.proxy.session != nullptr) session.proxy.session->confirmed = ~std::uint64_t{0};
+    return end(session);
   } else if (!session.pending.empty()) {
     session.hold(Hold::kOrder);
     return false;
+  } else if (arguments[2] == "WATCHES") {
+    const bool is_restored = watched_keys_.restore(session, arguments[3], number(4));
+    is_restored ? session.writer().integer(0) : session.writer().error("ERR The watched keys cannot be restored");
+    output_.report(session);
+  } else if (arguments[2] == "RETRY") {
+    retry(session);
   } else if (arguments[2] == "SESSION" && level_is_rising()) {
     awaiting_level_.push_back(session.id());
     session.hold(Hold::kOutcome);
     return false;
   } else if (arguments[2] == "SESSION") {
-    begin(session, number(3) != 0, {number(4), number(5)});
+    begin(session, number(3), {number(4), number(5)});
     if (number(6) != 0) session.proxy.misrouted = true;
   } else {
     ask(session, {number(3), number(4)}, number(5));
   }
+  return true;
+}
+
+// Later requests confirm all earlier ones, so they wait until it is known that none of those was deferred.
+bool ProxySessions::end(Session& session) {
+  session.proxy.link->ends_session = true;
+  ProxySession* const own = session.proxy.session.get();
+  if (own == nullptr) return true;
+  if (own->may_defer && !session.pending.empty()) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  own->confirmed = ~std::uint64_t{0};
+  own->may_defer = false;
   return true;
 }
 
@@ -93,62 +116,107 @@ void ProxySessions::await_level() {
   }
 }
 
-// The reply has the term, or 0 without a session; the connection; the number of its last request; and 1 if this node
-// renames commands.
-void ProxySessions::begin(Session& session, bool wanted, const Key& previous) {
-  const Key key{wanted && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
-  session.proxy.link->wants_session = wanted;
+// The reply has the term, or 0 without a session; the connection; the number of its last request; 1 if this node
+// renames commands; and 1 if it may defer requests.
+void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& previous) {
+  const Key key{wanted != 0 && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
+  session.proxy.link->wants_session = wanted != 0;
   const bool is_current = group_.leading() && previous == Key{group_.raft()->term().value, key.connection};
   if (previous.term != 0 && !is_current) endings_.push_back({previous, true});
+  if (session.proxy.session != nullptr) confirm(session, session.command_number, 0);
   session.proxy.session.reset();
+  const bool may_defer = wanted == kWantedWithDeferral;
   if (key.term != 0) {
-    session.proxy.session = std::make_unique<ProxySession>();
-    session.proxy.session->term = key.term;
-    session.proxy.session->confirmed = session.command_number;
+    session.proxy.session = std::make_unique<ProxySession>(ProxySession{.term = key.term,
+                                                                        .may_defer = may_defer,
+                                                                        .confirmed = session.command_number,
+                                                                        .recoverable = session.command_number});
   }
-  session.writer().simple(fmt::format("SESSION {} {} {} {}", key.term, key.connection, session.command_number,
-                                      settings_.values().renamed_commands.empty() ? 0 : 1));
+  session.writer().simple(fmt::format("SESSION {} {} {} {} {}", key.term, key.connection, session.command_number,
+                                      settings_.values().renamed_commands.empty() ? 0 : 1, may_defer ? 1 : 0));
   output_.report(session);
 }
 
 void ProxySessions::confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until) {
   ProxySession& own = *session.proxy.session;
-  own.confirmed = std::min(confirmed, session.command_number);
+  own.confirmed = std::max(own.confirmed, std::min(confirmed, session.command_number));
   own.writes_until = writes_until;
-  while (!own.unlogged.empty() && own.unlogged.front().number <= own.confirmed) own.unlogged.pop_front();
-  if (writes_until > session.command_number || !group_.leading() || !group_.takes_writes()) return;
-  // No write follows that would carry the confirmation.
-  const SessionTable::Session* const record =
-      state_.store()->session_table().find({own.term, connection_of(self_, session)});
-  if (record != nullptr && record->bytes > kIdleReplyBytesMax) log_replies(session, own.confirmed + 1);
+  if (group_.leading() && group_.takes_writes()) log_confirmation(session);
 }
 
-// A read that is not logged delays the write after it by a commit, because its reply must be logged first.
-bool ProxySessions::logs_read(const Session& session) const {
-  return session.command_number <= session.proxy.session->writes_until && session.tracking == nullptr &&
-         !session.options.import_source && group_.takes_writes() && !state_.disputed() &&
-         !group_.poison().reads().is_watchful();
-}
-
-void ProxySessions::mark(Session& session, CommandHeader& header) {
-  ProxySession& own = *session.proxy.session;
-  if (!own.unlogged.empty() && own.unlogged.front().number < header.number) log_replies(session, header.number);
-  session.proxy.link->recorded_term = own.term;
-  const bool reply_is_local = header.number == session.command_number && session.transaction.has_local_reply;
-  add_mark({own.term, own.confirmed, session.writer().resp3(), reply_is_local}, header);
-}
-
-void ProxySessions::log_replies(Session& session, std::uint64_t before) {
-  ProxySession& own = *session.proxy.session;
-  std::vector<std::string> words{std::string(session_change::kReplies)};
-  for (; !own.unlogged.empty() && own.unlogged.front().number < before; own.unlogged.pop_front()) {
-    words.push_back(std::to_string(own.unlogged.front().number));
-    words.push_back(std::move(own.unlogged.front().text));
-  }
-  CommandHeader header{
-      .id = commands::CommandId::kProxySession, .connection = connection_of(self_, session), .number = before};
+// A few replies stay until the session's next write confirms them. More must not wait for that, because the write may
+// be held back, and the replies use the budget of all sessions.
+void ProxySessions::log_confirmation(Session& session) {
+  const ProxySession& own = *session.proxy.session;
+  CommandHeader header{.id = commands::CommandId::kProxySession, .connection = connection_of(self_, session)};
+  const SessionTable::Session* const record = state_.store()->session_table().find({own.term, header.connection});
+  if (record == nullptr || std::max(record->bytes, record->charge) <= SessionTable::kAllowance) return;
+  if (record->replies.front().first > own.confirmed) return;
+  header.number = std::min(own.confirmed, session.command_number) + 1;
   add_mark({.term = own.term, .confirmed = own.confirmed}, header);
-  group_.log_deferred(header, std::vector<std::string_view>(words.begin(), words.end()), kSessionChangeDelay_us);
+  group_.log_deferred(header, std::span(&session_change::kReplies, 1), kSessionChangeDelay_us);
+}
+
+// The write after a read that is not logged is deferred, until the proxy has confirmed the read's reply.
+bool ProxySessions::logs_read(const Session& session, const commands::Command& command, Arguments arguments) const {
+  const ProxySession& own = *session.proxy.session;
+  if (session.command_number > own.writes_until || !own.may_defer) return false;
+  return group_.feature_level() >= commands::kFifthLevel && session.tracking == nullptr &&
+         !session.options.import_source && group_.takes_writes() && !state_.disputed() &&
+         !group_.poison().reads().is_watchful() && !own.needs_confirmation_before(session.command_number) &&
+         commands::is_short_read(*state_.store(), session.db, command, arguments);
+}
+
+void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer) {
+  ProxySession& own = *session.proxy.session;
+  ensure(!session.proxy.link->awaits_retry, "no request is logged after a deferred one");
+  own.note_recoverable(header.number);
+  session.proxy.link->recorded_term = own.term;
+  add_mark({.term = own.term,
+            .confirmed = own.confirmed,
+            .resp3 = session.writer().resp3(),
+            .reply_is_local = header.number == session.command_number && session.transaction.has_local_reply,
+            .may_defer = may_defer && own.may_defer && group_.feature_level() >= commands::kFifthLevel},
+           header);
+}
+
+// ---- Deferring
+
+// The pending writes stay, because they are in the log. The state machine defers them too.
+void ProxySessions::defer(Session& session) {
+  ensure(!std::exchange(session.proxy.link->awaits_retry, true), "the proxy is told of one deferred request at a time");
+  ++statistics_.proxy_deferrals;
+  session.writer().raw(kNodeSpeaks);
+  session.writer().error(kDeferred);
+  output_.report(session);
+  for (std::size_t i = 0; i < session.pending.size(); ++i) {
+    Pending& withdrawn = session.pending[i];
+    if (withdrawn.kind != Pending::Kind::kReply && !withdrawn.refused) uncount(*withdrawn.command);
+    if (i == 0) continue;  // the caller removes it
+    withdrawn.silent = true;
+    if (withdrawn.kind == Pending::Kind::kWrite) continue;
+    if (withdrawn.tries) --session.writes.undecided;
+    withdrawn = {.kind = Pending::Kind::kReply, .silent = true, .number = withdrawn.number};
+  }
+}
+
+// The command is counted again when the proxy resends it. CONFIG RESETSTAT may have run since it was counted.
+void ProxySessions::uncount(const commands::Command& command) {
+  for (std::uint64_t* const count :
+       {&statistics_.commands.total, &statistics_.per_command[static_cast<std::size_t>(command.id)].calls}) {
+    if (*count > 0) --*count;
+  }
+}
+
+// Removes the state that withdrawn requests may have changed, and which the proxy restores next. Commands that change
+// any other state wait for all earlier replies, so none of them has run.
+void ProxySessions::retry(Session& session) {
+  session.proxy.link->awaits_retry = session.proxy.misrouted = false;
+  watched_keys_.end_transaction(session);
+  session.idempotency_key = {};
+  session.consume_caching();
+  session.writer().ok();
+  output_.report(session);
 }
 
 // ---- After a failover

@@ -11,6 +11,7 @@
 #include "server/replica/clients/proxied_clients.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/writes/proposer.h"
+#include "server/replica/clients/writes/watched_keys.h"
 #include "server/store/session_table.h"
 
 namespace redraft::replica {
@@ -22,26 +23,25 @@ class ProxySessions {
   using Arguments = std::span<const std::string_view>;
 
   ProxySessions(const ClientServices& services, ProxiedClients& proxied, Closer& closer, ReadyQueue& ready,
-                Proposer& proposer);
+                Proposer& proposer, WatchedKeys& watched_keys);
 
   // Returns true for the forms of CLIENT PROXIED that `serve` handles. They have no number and wait for no check.
+  // Requires that the connection has a ProxyLink.
   [[nodiscard]] static bool is_own(const Session& session, Arguments arguments) {
-    return session.proxy.link != nullptr && arguments.size() >= 3 && arguments[1] == "PROXIED" &&
-           is_form(session, arguments);
+    return arguments.size() >= 3 && arguments[1] == "PROXIED" && is_form(session, arguments);
   }
   // Returns true if the request is consumed, and false if the session is held.
   [[nodiscard]] bool serve(Session& session, Arguments arguments);
 
   // The next three functions require that the connection has a session.
   //
-  // Returns true if the next logged request must wait for the reply of an earlier read, which is logged before it.
-  [[nodiscard]] static bool awaits_read(const Session& session) {
-    return !session.pending.empty() && session.pending.front().number <= session.proxy.session->last_read;
-  }
   // Returns true if the simple read that is being dispatched goes through the log, because a write follows it.
-  [[nodiscard]] bool logs_read(const Session& session) const;
-  // Logs the unconfirmed replies that precede the command, and then adds the session's mark to its header.
-  void mark(Session& session, CommandHeader& header);
+  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const;
+  // Adds the session's mark to the header of a command that is about to be logged. `may_defer` is false if the proxy or
+  // this node could not repeat the command.
+  void mark(Session& session, CommandHeader& header, bool may_defer);
+  // Writes kDeferred as the reply to the oldest unanswered request, and withdraws all later requests.
+  void defer(Session& session);
 
   void closed(const Session& session);
   // Call it in each event loop iteration.
@@ -63,9 +63,12 @@ class ProxySessions {
   [[nodiscard]] bool is_available() const;
   [[nodiscard]] bool level_is_rising() const;
   void await_level();
-  void begin(Session& session, bool wanted, const Key& previous);
+  void begin(Session& session, std::uint64_t wanted, const Key& previous);
+  [[nodiscard]] static bool end(Session& session);
+  void retry(Session& session);
+  void uncount(const commands::Command& command);
   void confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until);
-  void log_replies(Session& session, std::uint64_t before);
+  void log_confirmation(Session& session);
   void ask(Session& session, const Key& key, std::uint64_t confirmed);
   [[nodiscard]] bool answer(Session& session, const Question& question);
   [[nodiscard]] bool awaits_shards(const store::SessionTable::Session& record) const;
@@ -74,6 +77,7 @@ class ProxySessions {
   const Settings& settings_;
   Group& group_;
   StateMachine& state_;
+  Statistics& statistics_;
   const Self& self_;
   const Time& now_;
   Sessions& sessions_;
@@ -82,6 +86,7 @@ class ProxySessions {
   Closer& closer_;
   ReadyQueue& ready_;
   Proposer& proposer_;
+  WatchedKeys& watched_keys_;
 
   std::vector<Ending> endings_;  // not logged yet
   std::map<SessionId, Question> questions_;

@@ -72,7 +72,6 @@ void Refusals::answer_error(Session& session, const Command& command, std::strin
                   .refused = true,
                   .command = &command,
                   .number = session.command_number};
-  pending.kept = session.keeps_reply_of(command);
   std::vector<std::string_view> with_id;
   keep_arguments(host_, session, pending, append_id(session, pending, std::span(&error, 1), with_id));
   pending.round = group_.reads().join(session.id());

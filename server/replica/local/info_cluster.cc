@@ -94,6 +94,7 @@ void Info::raft() {
   number("raft_refused_reads", poison.refused_reads);
   number("raft_proxy_sessions", view_.proxy_sessions);
   number("raft_proxy_session_bytes", view_.proxy_session_bytes);
+  number("raft_proxy_deferrals_total", statistics_.proxy_deferrals);
   const std::uint64_t batches = statistics_.batches.now();
   number("raft_batches_per_sec", batches);
   field(

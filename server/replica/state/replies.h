@@ -50,6 +50,7 @@ struct Ran {
   bool reply_follows = false;  // the command has committed, and its reply still needs those of other shards
   std::optional<store::SessionTable::Request> request;  // set if the command belongs to a proxy's session
   bool is_read = false;                                 // a read that was logged because a write of its session follows
+  bool is_deferred = false;   // it has not run, no reply was written, and its proxy will send it again
   bool is_misplaced = false;  // it was refused because its keys are locked, or belong to another shard
 
   // Returns true if every node must store the reply.

@@ -49,7 +49,7 @@ const RequestKeys::Key* RequestKeys::first() const {
   return key == keys_.end() ? nullptr : &*key;
 }
 
-// A watched key that has moved away counts as changed, which makes EXEC fail before it runs any command.
+// A watched key that has moved away makes EXEC fail before it runs any command.
 bool RequestKeys::any_foreign(const store::SlotTable& slots) const {
   return std::ranges::any_of(keys_, [&](const Key& key) { return !key.watched && !slots.serves(key.slot); });
 }

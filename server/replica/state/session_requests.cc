@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/short_reads.h"
 #include "server/commands/waiters.h"
 #include "server/replica/proxy_link.h"
 #include "server/replica/state/state_machine.h"
@@ -35,6 +36,18 @@ std::uint64_t logged_number(std::string_view word) {
   }
 }
 
+// A session's requests run in order, so all that follow a deferred one are deferred too, until the proxy has seen that.
+bool must_defer(store::Store& store, SessionTable::Session& session, const Applied& command, const SessionMark& mark,
+                bool is_read) {
+  if (session.deferred > mark.confirmed) return true;
+  session.deferred = 0;
+  if (!mark.may_defer || planted::is(planted::Bug::kRepliesWithoutBudget)) return false;
+  const bool fits = store.session_table().has_budget_for(session) &&
+                    (!is_read || commands::is_short_read(store, command.header.db, *command.command, command.arguments));
+  if (!fits) session.deferred = command.header.number;
+  return !fits;
+}
+
 }  // namespace
 
 // A session takes commands only in its own term and while it is open. After that its proxy may have asked what has run,
@@ -47,12 +60,17 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
       mark.term == applied_term_.value ? table.open(request.session, confirmed) : nullptr;
   if (session == nullptr) return refuse_ended_session(reply, ran);
   if (command.header.id == commands::CommandId::kProxySession) return add_replies(table, *session, command.arguments);
+  ran.is_read =
+      command.command != nullptr && command.command->is(commands::kReadonly) && commands::is_simple(*command.command);
+  if (must_defer(*store_, *session, command, mark, ran.is_read)) {
+    ran.refused = ran.is_deferred = true;
+    ran.id = store::IdempotencyTable::read(command.once.id);
+    return;
+  }
   // The writer of a client on this node has the mark's protocol already.
   reply.set_protocol(mark.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
   const std::size_t begin = reply.out().size();
   ran.request = request;
-  ran.is_read =
-      command.command != nullptr && command.command->is(commands::kReadonly) && commands::is_simple(*command.command);
   if (ran.is_read) store_->begin_read(command.clock_ms);
   execute(command, reply, ran);
   if (ran.is_read) static_cast<void>(store_->end_read());

@@ -11,6 +11,7 @@
 #include "server/commands/key_transfer.h"
 #include "server/commands/memory_demand.h"
 #include "server/commands/shard_access.h"
+#include "server/commands/watch.h"
 #include "server/replica/state/map_changes.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/state_machine.h"
@@ -131,7 +132,9 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
   store::Lock wanted = step.lock(state_.applied_level());
   wanted.index = state_.applied().value;
   if (shards().locks.conflicts_with(wanted)) return StepOutcome::kBusy;
-  if (state_.watched_changed(step.watched)) return StepOutcome::kChanged;
+  const store::Change change = state_.check_watched(context, step.watched);
+  if (change == store::Change::kUnknown) error = commands::kWatchLost;
+  if (change != store::Change::kNo) return StepOutcome::kChanged;
   // Once a shard has left, the others abort the attempts that it coordinates and send it no decisions.
   if (shards().phase == store::ShardState::Phase::kLeaving) return StepOutcome::kForeign;
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };

@@ -28,7 +28,7 @@ enum class StepOutcome : std::uint8_t {
   kOk,
   kBusy,         // another attempt holds a conflicting lock, or a piece of an import is missing
   kForeign,      // the shard does not serve a key
-  kChanged,      // a watched key has changed
+  kChanged,      // a watched key has changed, or if `data` is not empty, that is not known
   kOutOfMemory,  // the shard has reached maxmemory
   kTooLarge,     // the values exceed cross-shard-max-bytes
   // The shard can never accept this import, and `data` says why. For a lock with LockTerms, `data` is the client's

@@ -94,6 +94,10 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
   record_->begin_entry(applied_.value);
   if (payload != nullptr) {
     store_->set_feature_level(payload->header.feature_level);
+    if (applied_level() >= commands::kFifthLevel) {
+      store_->session_table().begin_charging();
+      store_->replicate_change_history();
+    }
     store_->begin_entry(entry.index.value, payload->header.clock_ms);
     store_->seed_hashes(payload->header.seed);
     if (applied_level() >= commands::kSecondLevel) {

@@ -93,8 +93,10 @@ class StateMachine {
   // Runs the context's command as one of those, and serves no blocked clients. The transaction's reply begins at offset
   // 0.
   void run_permitted_command(commands::Context& context);
-  // Returns whether any key in `seen`, the first argument of a logged EXEC, has changed since it was watched.
+  // Returns whether any key in `seen`, the first argument of a logged EXEC, may have changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
+  // Returns whether one has changed. An entry below feature level 5 takes every key that may have changed for changed.
+  [[nodiscard]] store::Change check_watched(const commands::Context& context, std::string_view seen) const;
 
   // Looks up a CLIENT ONCE id in the applied state. `answer` is filled in if the id's command has run.
   [[nodiscard]] store::IdempotencyTable::Use look_up_id(const store::IdempotencyTable::Id& id,

@@ -85,6 +85,19 @@ MemoryUse memory_use_of(std::string_view queued, store::Breather& breather) {
   return use;
 }
 
+void for_each_watched(std::string_view seen, store::Breather& breather, auto visit) {
+  CommandReader reader(seen);
+  std::vector<std::string_view> key;
+  store::Steps steps(breather);
+  for (CommandHeader header; reader.next(header, key); steps.step()) {
+    const auto [absent, deadline_ms] = header.details;
+    visit(
+        commands::WatchedKey{
+            .db = header.db, .absent = absent != 0, .deadline_ms = deadline_ms, .index = header.number},
+        key[0]);
+  }
+}
+
 }  // namespace
 
 // Runs a client's command or transaction after the writes before it have overdrawn the memory budget. An open-ended
@@ -110,18 +123,21 @@ void StateMachine::run_overdrawn(commands::Context& context, CommandId id, Ran& 
 }
 
 bool StateMachine::watched_changed(std::string_view seen) const {
-  CommandReader reader(seen);
-  CommandHeader header;
-  std::vector<std::string_view> key;
-  store::Steps steps(breather_);
-  while (reader.next(header, key)) {
-    steps.step();
-    const auto [absent, deadline_ms] = header.details;
-    const commands::WatchedKey watched{
-        .db = header.db, .absent = absent != 0, .deadline_ms = deadline_ms, .index = header.number};
-    if (header.db >= store_->database_count() || commands::watched_key_changed(*store_, watched, key[0])) return true;
+  bool changed = false;
+  for_each_watched(seen, breather_, [&](const commands::WatchedKey& watched, std::string_view key) {
+    changed = changed || watched.db >= store_->database_count() || commands::watched_key_changed(*store_, watched, key);
+  });
+  return changed;
+}
+
+store::Change StateMachine::check_watched(const commands::Context& context, std::string_view seen) const {
+  if (context.applying && context.level < commands::kFifthLevel) {
+    return watched_changed(seen) ? store::Change::kYes : store::Change::kNo;
   }
-  return false;
+  commands::WatchCheck check(*store_);
+  for_each_watched(seen, breather_,
+                   [&](const commands::WatchedKey& watched, std::string_view key) { check.add(watched, key); });
+  return check.finish();
 }
 
 void StateMachine::run_transaction(commands::Context& context) {
@@ -129,9 +145,10 @@ void StateMachine::run_transaction(commands::Context& context) {
   ensure(context.arguments.size() == 3 || lacks_memory,
          "a logged transaction has its watched keys and queued commands");
   const bool judged = planted::is(planted::Bug::kWatchAtProposal);
-  if (!judged && watched_changed(context.arguments[1])) {
-    context.reply.null_array();
-    return;
+  const store::Change change = judged ? store::Change::kNo : check_watched(context, context.arguments[1]);
+  if (change == store::Change::kYes) return context.reply.null_array();
+  if (change == store::Change::kUnknown) {
+    return context.reply.error("EXECABORT Transaction discarded because of: " + std::string(commands::kWatchLost));
   }
   // A REPLICAOF batch is applied only if the cluster is at the batch's starting position in the source's stream. It
   // therefore takes effect once, regardless of which node proposed it and how often.

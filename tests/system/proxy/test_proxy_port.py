@@ -143,6 +143,7 @@ class ProxyPort(unittest.TestCase):
         self.assertEqual(client.ask("ACL", "WHOAMI"), b"ada")
         self.assertIn(b"name=worker ", client.ask("CLIENT", "INFO"))
         self.assertEqual(client.ask("GET", "watched"), b"1")
+        client.ask("SET", "watched", 1)
         client.ask("MULTI")
         client.ask("INCR", "watched")
         self.assertIsNone(client.ask("EXEC"))

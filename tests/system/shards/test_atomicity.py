@@ -425,13 +425,14 @@ class Crashes(unittest.TestCase):
             self.assertRegex(self.send(*commands).raw, b"^-POISON")
         self.assertEqual(self.send(*commands[:2]).plain(), [1, 1])
 
-    def test_an_abort_by_a_failover_is_stored_under_its_id(self):
+    def test_an_abort_after_a_failover_is_stored_under_its_id(self):
         request = transaction(("CLIENT", "ONCE", new_id()), ("INCR", self.here), ("INCR", self.there))
         client = self.enterContext(Connection(self.cluster.nodes[0].proxy_port, timeout=20))
         client.ask("WATCH", self.there)
         self.cluster.nodes[1].kill()
         self.cluster.nodes[1].start()
         self.cluster.leaders()
+        client.ask("INCR", self.there)
         for attempt in range(2):
             self.assertIsNone(pipeline(client, request)[-1].value, attempt)
 

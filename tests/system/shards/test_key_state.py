@@ -7,6 +7,8 @@ from cluster import RedisServer, wait_for
 from shards.routing import Movable, RoutingClient, new_id, pipeline, redirect_in, slot_of, transaction
 from shards.sharded import ask
 
+WATCH_LOST = b"^-EXECABORT .* not known whether a watched key has changed"
+
 
 class KeyState(unittest.TestCase):
     """Each test has the unused keys `here` on the first shard, and `there` and `third` on the others."""
@@ -80,15 +82,18 @@ class KeyState(unittest.TestCase):
             self.first.ask("WATCH", self.here, self.there)
             change()
             reply = pipeline(self.first, transaction(("INCR", self.here)))[-1]
-            self.assertEqual(reply.plain(), [1] if name == "nothing" else None, name)
+            if name in ("move", "arrival", "departure"):
+                self.assertRegex(reply.raw, WATCH_LOST, name)
+            else:
+                self.assertEqual(reply.plain(), [1] if name == "nothing" else None, name)
 
-    def test_watch_sees_a_change_while_the_slot_was_away(self):
+    def test_exec_fails_if_a_watched_slot_was_away(self):
         self.first.ask("WATCH", self.here)
         self.cluster.move(self.here, 1)
         self.client.ask("SET", self.here, 1)
         self.client.ask("DEL", self.here)
         self.cluster.move(self.here, 0)
-        self.assertIsNone(pipeline(self.first, transaction(("INCR", self.here)))[-1].value)
+        self.assertRegex(pipeline(self.first, transaction(("INCR", self.here)))[-1].raw, WATCH_LOST)
 
     def tracking_reader(self, node, *read):
         reader = self.connect(node, 3)

@@ -81,7 +81,7 @@ def requests_for(counters, lists):
         "transaction across shards": transaction(*increments, ("LPUSH", lists[1], b"pushed")),
         "script": [("EVAL", INCREMENT, 1, counters[0])],
         "script across shards": [("EVAL", INCREMENT, 2, *counters[:2])],
-        "pipelined scripts that only read": [("EVAL", PEEK, 1, counters[0]), increments[0]] * 3,
+        "pipelined script that only reads": [increments[0], ("EVAL", PEEK, 1, counters[0])],
         "pop": [("BRPOP", lists[0], 0)],
         "pop across shards": [("BRPOP", lists[2], lists[1], 0)],
     }
@@ -321,9 +321,11 @@ class Plain(LostReplies):
 
 
 class FailedWrites(LostReplies):
-    """A request that has failed must not run after the later writes. Its session has its error."""
+    """A request that has failed must not run after the later writes. The leader defers those, because the proxy cannot
+    confirm the error, and the next leader gets all of them again."""
 
     REFUSED_TRANSACTION = (b"-OOM ", b"-EXECABORT ")
+    DEFERS = True
 
     def lost(self, error):
         """Returns the beginning of the reply to a request whose error was dropped."""
@@ -334,14 +336,24 @@ class FailedWrites(LostReplies):
         self.keys, self.foreign_key = [self.cluster.new_key(1) for _ in range(4)], self.cluster.new_key(0)
         self.start_writers()
 
-    def lose_replies(self, pipelines):
-        """Sends each pipeline on a connection of its own, and returns the connections."""
+    def deferrals(self):
+        with self.leader.connect() as connection:
+            return int(connection.info("raft")["raft_proxy_deferrals_total"])
+
+    def lose_replies(self, pipelines, later_writes_have_run):
+        """Sends each pipeline on a connection of its own, waits for the leader, and returns the connections."""
         clients = [self.enterContext(self.connect()) for _ in pipelines]
         for client in clients:
             client.ask("GET", self.keys[0])
         self.relay.dropping.add("replies")
+        deferrals = self.deferrals()
         for client, commands in zip(clients, pipelines):
             client.send_raw(b"".join(command(*words) for words in commands))
+        if self.DEFERS:
+            wait_for(lambda: self.deferrals() >= deferrals + len(clients), "deferred writes")
+            self.assertFalse(later_writes_have_run())
+        else:
+            wait_for(later_writes_have_run, "later writes")
         return clients
 
     def expect(self, client, replies):
@@ -361,8 +373,8 @@ class FailedWrites(LostReplies):
             ([("CLIENT", "ONCE", new_id()), ("SET", keys[3], 1)], [b"OK", b"OK"]),
         ]
         clients = self.lose_replies([[("INCR", b"{%s}n" % key), ("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key),
-                                      *commands] for key, (commands, _) in zip(keys, later)])
-        wait_for(lambda: ask(self.leader, "EXISTS", *keys) == len(keys), "later writes")
+                                      *commands] for key, (commands, _) in zip(keys, later)],
+                                    lambda: ask(self.leader, "EXISTS", *keys) == len(keys))
         self.leader.kill()
         for client, key, (_, replies) in zip(clients, keys, later):
             self.expect(client, [1, self.lost(b"-ERR unset"), *replies])
@@ -372,37 +384,39 @@ class FailedWrites(LostReplies):
         key, last, filler = self.keys[:3]
         ask(self.proxy, "CONFIG", "SET", "maxmemory", 4 * MEGABYTE)
         self.addCleanup(ask, self.proxy, "CONFIG", "SET", "maxmemory", 0)
+        ask(self.leader, "RPUSH", last, 1, 2, 3, 4)
         fill(self.leader, filler)
         client, = self.lose_replies([[("SET", key, 1), *transaction(("SET", key, 2)),
-                                      ("MSET", key, 3, self.foreign_key, 3), ("DEL", key, filler)]])
-        wait_for(lambda: not ask(self.leader, "EXISTS", filler), "later write")
+                                      ("MSET", key, 3, self.foreign_key, 3), ("DEL", key, filler)]],
+                                    lambda: not ask(self.leader, "EXISTS", filler))
         self.relay.dropping.add("requests")
-        client.send_raw(command("INCR", last) * 2)
+        client.send_raw(command("LPOP", last) * 2)
         wait_for(lambda: "requests" in self.relay.dropped, "lost requests")
         self.leader.kill()
         refused = self.lost(b"-OOM ")
-        self.expect(client, [refused, b"OK", *self.REFUSED_TRANSACTION, refused, 1, 1, 2])
+        self.expect(client, [refused, b"OK", *self.REFUSED_TRANSACTION, refused, 1, b"1", b"2"])
         self.assertIsNone(client.ask("GET", key))
 
-    def test_a_denied_write_does_not_run_at_the_shard_that_its_slot_has_moved_to(self):
+    def test_a_denied_write_does_not_run_out_of_order_at_another_shard(self):
         first, denied, last = self.keys[:3]
         ask(self.proxy, "ACL", "SETUSER", "default", "-append")
         self.addCleanup(ask, self.proxy, "ACL", "SETUSER", "default", "+@all")
-        client, = self.lose_replies([[("INCR", first), ("APPEND", denied, 1), ("INCR", last)]])
-        wait_for(lambda: ask(self.leader, "EXISTS", last), "later write")
+        client, = self.lose_replies([[("INCR", first), ("APPEND", denied, 1), ("INCR", last)]],
+                                    lambda: ask(self.leader, "EXISTS", last))
         ask(self.proxy, "ACL", "SETUSER", "default", "+@all")
         for key in (first, denied):
             ask(self.leader, "CLUSTER", "SETSLOT", slot_of(key), "NODE", self.cluster.name(0))
             wait_for(lambda: isinstance(call(self.proxy, "EXISTS", key), int), "slot move")
         self.leader.kill()
-        self.expect(client, [1, self.lost(b"-NOPERM "), 1])
-        self.assertIsNone(client.ask("GET", denied))
+        self.expect(client, [1, 1 if self.DEFERS else NO_EFFECT, 1])
+        self.assertEqual(client.ask("GET", denied), b"1" if self.DEFERS else None)
 
 
 class FailedWritesAtLevelThree(FailedWrites):
     """The proxy sends ids instead of beginning a session. A request that has failed stores no id, and no reply."""
 
     REFUSED_TRANSACTION = (b"QUEUED", NO_EFFECT)
+    DEFERS = False
 
     @classmethod
     def options(cls):

@@ -22,6 +22,7 @@ namespace redraft::replica {
 using commands::Command;
 using commands::CommandId;
 using Form = CrossShardPlan::Form;
+using store::Change;
 
 namespace {
 
@@ -161,11 +162,12 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
     end(session);
     return refusals_.refuse_write(session, command);
   }
-  const auto watched_shard_has_left = [this](const Watched& key) { return protocol_.network().has_left(key.shard); };
-  if (command.id == CommandId::kExec && std::ranges::any_of(session.watched, watched_shard_has_left)) {
-    request.findings.is_aborted = true;
+  if (command.id == CommandId::kExec && !request.findings.is_aborted()) {
+    const auto shard_has_left = [this](const Watched& key) { return protocol_.network().has_left(key.shard); };
+    const bool is_lost = std::ranges::any_of(session.watched, shard_has_left);
+    request.findings.watched = std::max(watched_keys_.change_of(session), is_lost ? Change::kUnknown : Change::kNo);
   }
-  if (request.findings.is_aborted && !key_of_id(session, command, keys)) return answer_nil(session, request);
+  if (request.findings.is_aborted() && !key_of_id(session, command, keys)) return answer_aborted(session, request);
   std::vector<ShardId> all;
   if (means_all_shards(session, command, arguments)) {
     all = needs_every_shard(command, arguments, session.transaction.commands, session.db, *state_.store())
@@ -188,7 +190,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
   request.terms.add_to(requests);
   for (auto& [shard, step] : requests)
-    step.fetch = step.fetch && !request.findings.is_aborted && keys.first() != nullptr;
+    step.fetch = step.fetch && !request.findings.is_aborted() && keys.first() != nullptr;
   request.filter.narrow(requests, state_.store()->shards().self);
   if (request.plan.form == Form::kRead && request.read_failures == 0) {
     const std::vector<std::string>& own_keys = request.plan.shares.at(state_.store()->shards().self).keys;
@@ -251,8 +253,8 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   if (request.plan.form == Form::kRead) {
     ++request.read_failures;
   } else if (*refusal == StepOutcome::kChanged && !idempotency_.has_run(session)) {
-    if (session.idempotency_key.empty()) return answer_nil(session, request);
-    request.findings.is_aborted = true;
+    request.findings.watched = attempts_.at(*request.attempt).refusal_reply.empty() ? Change::kYes : Change::kUnknown;
+    if (session.idempotency_key.empty()) return answer_aborted(session, request);
   } else {
     request.contended = true;
   }
@@ -298,7 +300,12 @@ bool CrossShardCommands::answer_refusal(Session& session, Request& request) {
   return true;
 }
 
-bool CrossShardCommands::answer_nil(Session& session, Request& request) {
+bool CrossShardCommands::answer_aborted(Session& session, Request& request) {
+  if (request.findings.watched == Change::kUnknown) {
+    const Command& command = *request.command;
+    end(session);
+    return refusals_.refuse(session, &command, commands::kWatchLost);
+  }
   output_.count(session, *request.command);
   watched_keys_.end_transaction(session);
   end(session);
@@ -332,9 +339,10 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   if (state_.applied_level() >= commands::kFourthLevel) request.terms.complete(plan, attempts_.at(plan.id));
 
   std::vector<std::string_view> replaced;
-  const std::string changed = request.findings.is_aborted ? WatchedKeys::encode_changed() : std::string();
+  const bool is_aborted = request.findings.is_aborted();
+  const std::string changed = is_aborted ? WatchedKeys::encode_result(request.findings.watched) : std::string();
   const std::array<std::string_view, 3> transaction{
-      arguments[0], changed, request.findings.is_aborted ? std::string_view() : session.transaction.commands};
+      arguments[0], changed, is_aborted ? std::string_view() : session.transaction.commands};
   Arguments inner = is_transaction ? Arguments(transaction) : arguments;
   if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
   const std::string encoded = store::encode(plan);

@@ -110,7 +110,7 @@ class CrossShardCommands {
   bool finish_watch(Session& session, Request& request, Arguments arguments);
   bool fail(Session& session, Request& request, std::string_view error);
   bool answer_refusal(Session& session, Request& request);
-  bool answer_nil(Session& session, Request& request);
+  bool answer_aborted(Session& session, Request& request);
   // Returns true if the request has ended.
   [[nodiscard]] bool follow_commit(Session& session, Request& request);
   void join_replies(Session& session, const Request& request);

@@ -198,7 +198,7 @@ void RequestTerms::complete(CommitPlan& commit, const Attempts::Attempt& attempt
 RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session& session, const Command& command,
                          RequestTerms::Arguments arguments, const RequestKeys& keys, StateMachine& state) {
   const store::ShardState& shards = state.store()->shards();
-  if (findings.is_aborted) plan = {};
+  if (findings.is_aborted()) plan = {};
   plan.shares.try_emplace(shards.self);
   ShardId id_shard = store::kNoShard;
   if (const std::optional<std::string_view> key = key_of_id(session, command, keys)) {
@@ -207,7 +207,7 @@ RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session&
     if (!std::ranges::binary_search(locked, *key)) locked.emplace(std::ranges::lower_bound(locked, *key), *key);
     if (owner != shards.self) id_shard = owner;
   }
-  if (findings.is_aborted) return RequestTerms::of_abort(session, plan, id_shard);
+  if (findings.is_aborted()) return RequestTerms::of_abort(session, plan, id_shard);
   const bool may_split_scripts = command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather &&
                                  state.applied_level() >= commands::kFourthLevel && !findings.gathers_scripts;
   if (may_split_scripts && !planted::is(planted::Bug::kScriptsRunByHalf)) split_by_scripts(plan, session, state);

@@ -59,7 +59,10 @@ class RequestTerms {
 // Results of a request's failed attempts, which change the plan of the next attempt.
 struct Findings {
   bool gathers_scripts = false;  // a shard cannot run its own scripts
-  bool is_aborted = false;       // a watched key has changed, and the commit only stores the CLIENT ONCE id
+  store::Change watched = store::Change::kNo;
+
+  // Returns true if the transaction must not run, so that the commit only stores the CLIENT ONCE id.
+  [[nodiscard]] bool is_aborted() const { return watched != store::Change::kNo; }
 };
 
 // Completes the plan of an attempt that takes locks, and returns its terms. The shard that keeps the CLIENT ONCE id

@@ -82,7 +82,10 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
   if (tries) ++session.writes.undecided;
   pending.db = session.db;
   pending.caching = session.consume_caching();
-  pending.kept = session.keeps_reply_of(command);
+  // Later writes wait until the script has run, so `run` can still correct this.
+  if (tries && session.proxy.session != nullptr && may_have_written(command)) {
+    session.proxy.session->note_recoverable(pending.number);
+  }
   std::vector<std::string_view> with_id;
   if (!session.idempotency_key.empty() && (tries || (group_.leading() && may_have_written(command)))) {
     arguments = append_id(session, pending, arguments, with_id);
@@ -92,7 +95,7 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
 }
 
 [[gnu::flatten]] void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
-  if (session.tracking != nullptr || session.keeps_reply_of(command)) return add(session, command, arguments);
+  if (session.tracking != nullptr) return add(session, command, arguments);
   output_.count(session, command);
   Pending pending{.kind = Pending::Kind::kRead,
                   .silent = session.silent,
@@ -210,7 +213,6 @@ bool Reads::run(Session& session) {
     const Pushes::Running running(pushes_);
     const ClientOutput::Reply written(output_, session, head.silent);
     const std::uint64_t outer = std::exchange(running_.session, session.id());
-    const std::size_t begin = session.output().size();
     if (head.cancelled) {
       redirects_.redirect(session, head, head.refused ? Arguments() : Arguments(arguments), session.writer());
     } else if (!once.id.empty() && idempotency_.answer_as_retry(session, head, once.id)) {
@@ -231,14 +233,16 @@ bool Reads::run(Session& session) {
       if (group_.expiry_lags()) begin_lazy_expiry(*head.command);
       answered = execute(session, head, arguments, once);
     }
-    if (answered && head.kept && !head.cancelled) session.proxy.session->keep(head.number, session.output_from(begin));
     running_.session = outer;
   }
   --read_depth_;
   if (is_failed_watch && answered) [[unlikely]] {  // its keys on other shards were noted already
     std::erase_if(session.watched, [&head](const Watched& watched) { return watched.request == head.number; });
   }
-  if (answered && head.tries) --session.writes.undecided;
+  if (answered && head.tries) {
+    --session.writes.undecided;
+    if (ProxySession* const own = session.proxy.session.get()) own->unrecoverable = std::max(own->unrecoverable, head.number);
+  }
   return answered;
 }
 

@@ -47,7 +47,8 @@ void repeat_select(Session& session, const Applied& command, std::string_view re
 
 AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& running, Pushes& pushes,
                                Tracking& tracking, Monitors& monitors, RedisReplicas& redis_replicas, Events& events,
-                               BlockedClients& blocked, Idempotency& idempotency, ReplyOrder& reply_order)
+                               BlockedClients& blocked, Idempotency& idempotency, ReplyOrder& reply_order,
+                               ProxySessions& proxy_sessions)
     : host_(services.host),
       group_(services.group),
       state_(services.state),
@@ -63,7 +64,8 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
       events_(events),
       blocked_(blocked),
       idempotency_(idempotency),
-      reply_order_(reply_order) {}
+      reply_order_(reply_order),
+      proxy_sessions_(proxy_sessions) {}
 
 void AppliedReplies::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
@@ -148,6 +150,9 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
     return;
   }
   Session& session = *serving_.session;
+  if (ran.is_deferred) [[unlikely]] {
+    return close_deferred(session);
+  }
   if (ran.selected) session.db = *ran.selected;
   if (ran.earlier_index != 0) repeat_select(session, command, session.output_from(serving_.begin), *state_.store());
   const Pending& head = session.pending.front();
@@ -170,6 +175,15 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (!ran.waits && !ran.is_read) session.writes.last_token = token;
   ran.waits ? blocked_.begin(session, ran.timeout_ms) : reply_order_.answered_write(session, index);
   blocked_.finish_served();
+}
+
+void AppliedReplies::close_deferred(Session& session) {
+  if (const std::uint32_t untimed = std::exchange(serving_.untimed, 0)) {
+    output_.time_untimed(*session.pending.front().command, serving_.began_ns, untimed, untimed);
+  }
+  if (!session.proxy.link->awaits_retry) proxy_sessions_.defer(session);
+  pushes_.end_command();
+  reply_order_.answered_write(session, session.writes.last_index);
 }
 
 // Only the client's own node counts the hits and misses of a logged read.

@@ -10,6 +10,7 @@
 #include "server/replica/clients/blocking/blocked_clients.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/events.h"
+#include "server/replica/clients/proxy_sessions.h"
 #include "server/replica/clients/reads/reply_order.h"
 #include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/running_command.h"
@@ -28,7 +29,7 @@ class AppliedReplies {
 
   AppliedReplies(const ClientServices& services, RunningCommand& running, Pushes& pushes, Tracking& tracking,
                  Monitors& monitors, RedisReplicas& redis_replicas, Events& events, BlockedClients& blocked,
-                 Idempotency& idempotency, ReplyOrder& reply_order);
+                 Idempotency& idempotency, ReplyOrder& reply_order, ProxySessions& proxy_sessions);
 
   void batch_begins(const Batch& batch);
   void batch_applied(const Batch& batch);
@@ -58,6 +59,7 @@ class AppliedReplies {
 
   void record_execution(Session& session, const commands::Command& sent_as, const Applied& command, const Ran& ran);
   void count_keyspace_lookups();
+  void close_deferred(Session& session);
 
   Host& host_;
   Group& group_;
@@ -75,6 +77,7 @@ class AppliedReplies {
   BlockedClients& blocked_;
   Idempotency& idempotency_;
   ReplyOrder& reply_order_;
+  ProxySessions& proxy_sessions_;
 
   Serving serving_;
 };

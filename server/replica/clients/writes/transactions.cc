@@ -183,6 +183,9 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
     if (consumed) watched_keys_.end_transaction(session);
     return consumed;
   }
+  if (watched_keys_.change_of(session) == store::Change::kUnknown) {
+    return refusals_.refuse(session, &command, commands::kWatchLost);
+  }
   const std::string seen = watched_keys_.encode(session);
   if (planted::is(planted::Bug::kWatchAtProposal) && state_.watched_changed(seen)) {
     watched_keys_.end_transaction(session);
@@ -203,7 +206,7 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
     reads_.add(session, command, std::span(arguments).first(3), tries);
   }
   // Later requests must see the database, user, protocol and subscriptions that the transaction sets.
-  if (transaction.changes_session) session.hold(Hold::kOrder);
+  if (transaction.changes_session && !session.pending.empty()) session.hold(Hold::kOrder);
   watched_keys_.end_transaction(session);
   return true;
 }

@@ -1,29 +1,82 @@
 #include "server/replica/clients/writes/watched_keys.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
+#include "base/planted.h"
 #include "server/commands/watch.h"
+#include "server/store/codec.h"
 
 namespace redraft::replica {
 
+using store::Change;
+
+namespace {
+
+// After this many changes, the proxies are told that their clients' keys are still unchanged. The next leader then
+// needs only the recent history, however long ago a key was watched.
+constexpr std::uint64_t kChangesPerVerification = store::ChangeHistory::kWordsMax / 8;
+
+}  // namespace
+
 WatchedKeys::WatchedKeys(const ClientServices& services, ProxiedClients& proxied)
-    : group_(services.group), state_(services.state), proxied_(proxied) {}
+    : group_(services.group), state_(services.state), sessions_(services.sessions), proxied_(proxied) {}
 
 void WatchedKeys::watch(Session& session, Arguments arguments) {
+  ensure(state_.applied_commands() == ReadPlace::kWhole,
+         "WATCH runs between two entries, which its log index separates");
   // A key that has expired by now counts as absent, even if no entry carries that time yet.
   const std::uint64_t clock_ms = group_.clock_ms();
+  store::Encoder description;
+  // The keys of other shards have been added already.
+  for (auto key = session.watched.rbegin(); key != session.watched.rend(); ++key) {
+    if (key->request != session.pending.front().number) break;
+    description(*key);
+  }
   store::Steps steps(state_.breather());
   for (const std::string_view key : arguments.subspan(1)) {
     steps.step();
     const commands::WatchedKey seen =
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
-    Key& entry = databases_[session.db][std::string(key)];
-    if (!entry.watchers.try_emplace(session.id(), Watcher{!seen.absent, changes_}).second) continue;
-    session.watched.push_back({std::string(key), seen});
+    if (!databases_[session.db][std::string(key)].watchers.insert(session.id()).second) continue;
+    description(session.watched.emplace_back(Watched{std::string(key), seen}));
     proxied_.key_watched(session);
   }
+  proxied_.describe_watches(session, description.take());
+  watchers_.insert(session.id());
   observe_store();
   session.writer().ok();
+}
+
+bool WatchedKeys::restore(Session& session, std::string_view description, std::uint64_t verified) {
+  std::vector<Watched> keys;
+  if (state_.store() == nullptr || !store::Decoder(description)(store::until_end(keys)).done()) return false;
+  unwatch(session);
+  session.watched = std::move(keys);
+  store::Steps steps(state_.breather());
+  for (Watched& watched : session.watched) {
+    steps.step();
+    if (watched.shard != store::kNoShard) continue;
+    watched.seen.index =
+        planted::is(planted::Bug::kWatchRestoredFromStart) ? 0 : std::max(watched.seen.index, verified);
+    databases_[watched.seen.db][watched.key].watchers.insert(session.id());
+  }
+  check_unobserved(session);
+  watchers_.insert(session.id());
+  observe_store();
+  return true;
+}
+
+void WatchedKeys::check_unobserved(Session& session) {
+  commands::WatchCheck check(*state_.store());
+  store::Steps steps(state_.breather());
+  for (const Watched& watched : session.watched) {
+    steps.step();
+    if (find(watched.seen.db, watched.key) != nullptr && watched.shard == store::kNoShard)
+      check.add(watched.seen, watched.key);
+  }
+  session.unobserved_change = std::max(session.unobserved_change, check.finish());
 }
 
 void WatchedKeys::unwatch(Session& session) {
@@ -37,6 +90,8 @@ void WatchedKeys::unwatch(Session& session) {
     if (databases_[watched.seen.db].empty()) databases_.erase(watched.seen.db);
   }
   session.watched.clear();
+  session.unobserved_change = Change::kNo;
+  watchers_.erase(session.id());
   observe_store();
 }
 
@@ -45,18 +100,30 @@ void WatchedKeys::end_transaction(Session& session) {
   if (!session.watched.empty()) unwatch(session);
 }
 
+Change WatchedKeys::change_of(const Session& session) {
+  Change change = session.unobserved_change;
+  store::Steps steps(state_.breather());
+  for (const Watched& watched : session.watched) {
+    steps.step();
+    const Key* const key = watched.shard == store::kNoShard ? find(watched.seen.db, watched.key) : nullptr;
+    if (key == nullptr) continue;
+    if (std::max(key->changed, watched.seen.absent ? 0 : key->emptied) > watched.seen.index) return Change::kYes;
+    if (state_.store()->has_moved_since(watched.key, watched.seen.index)) change = std::max(change, Change::kUnknown);
+  }
+  return change;
+}
+
 std::string WatchedKeys::encode(const Session& session) {
+  if (const Change change = change_of(session); change != Change::kNo) return encode_result(change);
   std::string seen;
   store::Steps steps(state_.breather());
   for (const Watched& watched : session.watched) {
     steps.step();
     if (watched.shard != store::kNoShard) continue;  // that shard checks it
     const std::string_view key = watched.key;
-    const store::SlotTable& slots = state_.store()->shards().slots;
-    const bool has_moved = slots.active() && slots.at(store::slot_of(key)).arrived > watched.seen.index;
-    const bool changed = has_moved || has_changed(session, watched);
+    // A new leader may not have applied the entries up to a restored WATCH yet.
     append_command(seen,
-                   {.number = changed ? watched.seen.index : state_.applied().value,
+                   {.number = std::max(watched.seen.index, state_.applied().value),
                     .db = watched.seen.db,
                     .details = {watched.seen.absent ? 1u : 0u, watched.seen.deadline_ms}},
                    std::span(&key, 1));
@@ -64,16 +131,29 @@ std::string WatchedKeys::encode(const Session& session) {
   return seen;
 }
 
-std::string WatchedKeys::encode_changed() {
+std::string WatchedKeys::encode_result(Change change) {
+  using commands::WatchedKey;
   const std::string_view key;
   std::string seen;
-  append_command(seen, {.db = commands::WatchedKey::kAlwaysChanged}, std::span(&key, 1));
+  append_command(seen, {.db = change == Change::kYes ? WatchedKey::kAlwaysChanged : WatchedKey::kNeverKnown},
+                 std::span(&key, 1));
   return seen;
 }
 
 void WatchedKeys::state_replaced() {
-  all_changed_ = ++changes_;
+  for (const SessionId id : watchers_) check_unobserved(*sessions_.find(id));
   observe_store();
+}
+
+void WatchedKeys::turn() {
+  if (watchers_.empty() || !group_.leading()) return;
+  const std::uint64_t changes = state_.store()->change_count();
+  if (changes - verified_changes_ < kChangesPerVerification) return;
+  verified_changes_ = changes;
+  for (const SessionId id : watchers_) {
+    Session& session = *sessions_.find(id);
+    if (session.proxy.link != nullptr && change_of(session) == Change::kNo) proxied_.watches_verified(session);
+  }
 }
 
 WatchedKeys::Key* WatchedKeys::find(std::uint32_t db, std::string_view name) {
@@ -83,20 +163,13 @@ WatchedKeys::Key* WatchedKeys::find(std::uint32_t db, std::string_view name) {
   return found == database->second.end() ? nullptr : &found->second;
 }
 
-bool WatchedKeys::has_changed(const Session& session, const Watched& watched) {
-  const Key* const key = find(watched.seen.db, watched.key);
-  if (key == nullptr || !key->watchers.contains(session.id())) return true;
-  const auto [present, since] = key->watchers.at(session.id());
-  return std::max(all_changed_, key->changed) > since || (present && key->emptied > since);
-}
-
 // The store reports changes only while any key is watched.
 void WatchedKeys::observe_store() {
   if (state_.store() != nullptr) state_.store()->observe_watched(databases_.empty() ? nullptr : this);
 }
 
 void WatchedKeys::key_changed(std::uint32_t db, std::string_view name) {
-  if (Key* const key = find(db, name)) key->changed = ++changes_;
+  if (Key* const key = find(db, name)) key->changed = state_.applied().value;
 }
 
 // A flush or swap changes only the keys that existed before it or exist now (redis/redis 7.2:src/multi.c,
@@ -104,8 +177,9 @@ void WatchedKeys::key_changed(std::uint32_t db, std::string_view name) {
 void WatchedKeys::database_changed(std::uint32_t db) {
   const auto database = databases_.find(db);
   if (database == databases_.end()) return;
-  ++changes_;
-  for (auto& [name, key] : database->second) (state_.store()->exists(db, name) ? key.changed : key.emptied) = changes_;
+  for (auto& [name, key] : database->second) {
+    (state_.store()->exists(db, name) ? key.changed : key.emptied) = state_.applied().value;
+  }
 }
 
 }  // namespace redraft::replica

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,9 +12,9 @@
 
 namespace redraft::replica {
 
-// Manages the keys that sessions have under WATCH, and tracks exactly which have changed, up to this node's applied
-// index. The replicated table (store/watch_table.h) occasionally confuses two keys, so EXEC consults it only for
-// entries that are still in flight.
+// Manages the keys that sessions have under WATCH, and observes which of them change up to this node's applied index.
+// EXEC needs the replicated history of changes, which is limited, only for the entries that are still in flight
+// (docs/internals/decisions/0034-exact-watch.md).
 class WatchedKeys final : private store::Observer {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -22,33 +23,35 @@ class WatchedKeys final : private store::Observer {
 
   // Runs WATCH and writes its reply. The command's read barrier must have passed.
   void watch(Session& session, Arguments arguments);
+  // Watches the keys that an earlier leader has described to the session's proxy. That leader has found its own keys
+  // unchanged up to the log index `verified`. Returns false if the description is malformed.
+  [[nodiscard]] bool restore(Session& session, std::string_view description, std::uint64_t verified);
   void unwatch(Session& session);
   // Discards the session's transaction and unwatches its keys, as EXEC, DISCARD and RESET do.
   void end_transaction(Session& session);
+  // Returns whether one of the session's watched keys on this shard has changed so far, apart from their expiry.
+  [[nodiscard]] store::Change change_of(const Session& session);
   // Encodes the session's watched keys for EXEC's log entry. Each key comes with a log index, and EXEC fails if the key
   // has changed after that index.
   [[nodiscard]] std::string encode(const Session& session);
-  // Called when a snapshot has replaced the state. All watched keys then count as changed.
+  // Returns watched keys in the form of `encode` that have this result in every state, which must not be kNo.
+  [[nodiscard]] static std::string encode_result(store::Change change);
+  // Called when a snapshot has replaced the state.
   void state_replaced();
-  // Returns watched keys in the form of `encode` that count as changed in every state.
-  [[nodiscard]] static std::string encode_changed();
+  // Call it in each event loop iteration.
+  void turn();
 
  private:
-  // The fields `since`, `changed` and `emptied` hold values of the counter `changes_`, which acts as a logical clock. A
-  // change then updates one number, however many sessions watch the key.
-  struct Watcher {
-    bool present = false;  // the key existed at the time of the WATCH
-    std::uint64_t since = 0;
-  };
+  // A change updates one log index, however many sessions watch the key.
   struct Key {
-    std::map<SessionId, Watcher> watchers;
+    std::set<SessionId> watchers;
     std::uint64_t changed = 0;
     // When the key's database was last flushed or swapped. That is a change only for watchers of an existing key.
     std::uint64_t emptied = 0;
   };
 
   [[nodiscard]] Key* find(std::uint32_t db, std::string_view name);
-  [[nodiscard]] bool has_changed(const Session& session, const Watched& watched);
+  void check_unobserved(Session& session);
   void observe_store();
 
   // store::Observer
@@ -58,11 +61,12 @@ class WatchedKeys final : private store::Observer {
 
   Group& group_;
   StateMachine& state_;
+  Sessions& sessions_;
   ProxiedClients& proxied_;
 
   std::map<std::uint32_t, std::map<std::string, Key, std::less<>>> databases_;
-  std::uint64_t changes_ = 0;
-  std::uint64_t all_changed_ = 0;
+  std::set<SessionId> watchers_;
+  std::uint64_t verified_changes_ = 0;  // Store::change_count when the proxies were last told of unchanged keys
 };
 
 }  // namespace redraft::replica

@@ -64,10 +64,15 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
   // requests are too many or may have large replies.
   const bool in_session = session.proxy.session != nullptr;
+  const bool defers = in_session && session.proxy.session->needs_confirmation_before(session.command_number);
   if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax ||
-      (in_session && ProxySessions::awaits_read(session))) {
+      (defers && !session.pending.empty())) {
     session.hold(Hold::kOrder);
     return false;
+  }
+  if (defers) {
+    proxy_sessions_.defer(session);
+    return true;
   }
   if (state_.disputed()) {
     refusals_.answer_error(session, command, kDivergedError);
@@ -103,8 +108,10 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     arguments = commit;
   }
   if (in_session) {
+    // A proxy does not keep a long transaction, and other shards hold locks for a commit.
+    const bool may_defer = commit.empty() && (id != CommandId::kTransaction || Pipeline::fits(size));
     size -= varint_size(header.details[0]);
-    proxy_sessions_.mark(session, header);
+    proxy_sessions_.mark(session, header, may_defer);
     size += varint_size(header.details[0]);
   }
   std::vector<std::string_view> with_id;
@@ -165,6 +172,10 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     session.writer().error(Idempotency::kIdRefusedError);
     return true;
   }
+  if (session.proxy.session != nullptr && session.proxy.session->needs_confirmation_before(head.number)) {
+    proxy_sessions_.defer(session);
+    return true;
+  }
   std::vector<std::string_view> replaced;
   CommandId id = head.command->id;
   Arguments logged = script_for_log(state_, *head.command, arguments, id, replaced);
@@ -179,7 +190,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     add_id(once, header, with_id);
     logged = with_id;
   }
-  if (session.proxy.session != nullptr) proxy_sessions_.mark(session, header);
+  if (session.proxy.session != nullptr) proxy_sessions_.mark(session, header, /*may_defer=*/true);
   if (!Pipeline::fits(encoded_size(header, logged))) {
     session.writer().error("ERR The script is too large for EVALSHA to be replicated: send it with EVAL");
     return true;

@@ -37,7 +37,8 @@ void RemoteReads::ask_for_early_confirmation(Attempts::Requests& reads, std::spa
 
 void RemoteReads::receive(ShardStep step) {
   if (step.db >= channel_.store().database_count()) return;
-  if (step.type == ShardStep::Type::kConfirm || values_predate(step)) {
+  // WATCH fetches nothing. Without a barrier, a deposed leader would take writes from before the WATCH for changes.
+  if (step.type == ShardStep::Type::kConfirm || !step.fetch || values_predate(step)) {
     confirming_.push_back({std::move(step), group_.reads().join(kNoSession)});
   } else {
     read_or_wait(std::move(step), false);
