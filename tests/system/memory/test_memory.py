@@ -33,8 +33,10 @@ class Memory(unittest.TestCase):
         self.assertEqual(self.connection.ask("GET", "k:0"), b"x" * 1000)
         self.connection.ask("MULTI")
         self.assertTrue(self.connection.call("SET", "a", "b").is_error)
-        self.assertTrue(self.connection.call("GET", "a").is_error)
         self.assertEqual(self.connection.call("EXEC").raw[:10], b"-EXECABORT")
+        for words in ("MULTI",), ("ZREM", "queue", "job"), ("HDEL", "jobs", "job"), ("GET", "a"):
+            self.connection.ask(*words)
+        self.assertEqual(self.connection.ask("EXEC"), [0, 0, None])
         self.assertEqual(self.connection.ask("DEL", *(f"k:{i}" for i in range(50))), 50)
         self.assertEqual(self.connection.ask("SET", "a", "b"), b"OK")
         self.connection.ask("CONFIG", "SET", "maxmemory", "0")

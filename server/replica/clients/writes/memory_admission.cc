@@ -18,16 +18,11 @@ MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refus
       refusals_(refusals),
       proposer_(proposer) {}
 
-// As in Redis, when nothing can be evicted, refuse commands that need memory and all commands that MULTI would queue.
+// As in Redis, when nothing can be evicted, refuse the commands that need memory, and a transaction that has one.
 bool MemoryAdmission::out_of_memory(const Session& session, const Command& command) {
   if (!group_.limits_memory()) return false;
-  bool needs_memory = command.is(commands::kDenyOom);
-  if (session.transaction.open) {
-    needs_memory = command.id == CommandId::kExec
-                       ? session.transaction.needs_memory
-                       : !command.is(commands::kNoMulti) && !controls_transaction(command.id);
-    if (command.id == CommandId::kClientOnce) return false;
-  }
+  const bool needs_memory =
+      command.id == CommandId::kExec ? session.transaction.needs_memory : command.is(commands::kDenyOom);
   if (!needs_memory) return false;
   group_.make_room();
   return group_.lacks_memory();
