@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -87,10 +88,16 @@ struct Statistics {
     if (turn_after_pipeline != turns.total + 1) ++turns_with_pipelines;
     turn_after_pipeline = turns.total + 1;
   }
+  static constexpr std::size_t kErrorCodesMax = 128;
   void count_error(std::string_view word) {
     ++error_replies;
-    // Words that clients make up must not fill the map.
-    if (errors.size() < 128) ++errors[std::string(word)];
+    // Some errors begin with the name of an index instead of a code.
+    const std::string code(word.ends_with(':') ? "ERR" : word);
+    // Scripts can make up codes without end. The rarest one then makes room, so that a new code is always counted.
+    if (errors.size() >= kErrorCodesMax && !errors.contains(code)) {
+      errors.erase(std::ranges::min_element(errors, {}, [](const auto& error) { return error.second; }));
+    }
+    ++errors[code];
   }
 };
 
