@@ -67,6 +67,8 @@ std::vector<Check> readiness(const Info& info, std::string read_error) {
       unlisted("shard", shard_left || info.text("raft_shard_state") == "joining",
                shard_left ? "this shard has left its cluster" : "this group has not joined the cluster of meet yet"),
       unlisted("identity", info.number("raft_fenced") != 0, std::string(info.text("raft_fenced_reason"))),
+      unlisted("replicaof", info.number("raft_awaits_first_dump") != 0,
+               "the first dump of the source of REPLICAOF has not loaded yet"),
       unlisted("running", info.number("raft_stopping") != 0, "this node is shutting down"),
       unlisted("drained", info.number("raft_drained") != 0, "this node is drained until it restarts"),
       unlisted("apply", info.number("raft_halted") != 0,

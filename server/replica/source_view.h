@@ -20,6 +20,7 @@ struct SourceView {
   std::optional<std::uint64_t> offset;    // end of the committed stream; unset until a whole dump is committed
   std::uint64_t last_io_monotonic_s = 0;  // when the last bytes arrived
   std::uint64_t down_monotonic_s = 0;     // when the link went down
+  bool awaits_first_dump = false;         // on every node: the cluster has a source, and none of its data yet
   bool syncing = false;                   // a dump is being received or loaded
   std::uint64_t sync_bytes = 0;           // size of the dump; 0: not known yet
   std::uint64_t sync_bytes_read = 0;

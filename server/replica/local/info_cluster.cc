@@ -81,6 +81,7 @@ void Info::raft() {
   number("raft_identity_mismatches", view_.mismatches.size());
   if (!view_.mismatches.empty()) field("raft_identity_mismatch", view_.mismatches.front());
   const PoisonView& poison = view_.poison;
+  number("raft_awaits_first_dump", view_.source.awaits_first_dump ? 1 : 0);
   number("raft_halted", poison.waits_for != HaltWait::kNothing ? 1 : 0);
   if (poison.waits_for != HaltWait::kNothing) {
     number("raft_halted_index", poison.halted_at.index);

@@ -89,6 +89,7 @@ local::NodeView NodeViews::view() const {
     // The replicated count of keys and commands left out by REPLICAOF exists only from feature level 3. Below that
     // level, the replication link's own count is the only one.
     view.source.left_out = std::max(view.source.left_out, commands::left_out_count(*store));
+    view.source.awaits_first_dump = !store->setting(store::Store::kSourcePosition) && !store->has_data();
   }
   if (const ArchiveFeed* archive = node_.host().archive()) view.archive = archive->view();
   if (node_.group().raft() != nullptr) view_raft(view);

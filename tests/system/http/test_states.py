@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).parents[1] / "tls"))
 
 from certificates import Authority, SecureCluster  # noqa: E402
-from cluster import SERVER, Cluster, Process, free_ports, wait_for  # noqa: E402
+from cluster import SERVER, Cluster, RedisServer, Process, free_ports, wait_for  # noqa: E402
 from http_port import get  # noqa: E402
 from sync_gate import SyncGate  # noqa: E402
 
@@ -108,7 +108,11 @@ def script_is_busy(_):
 
 def source_is_down(_):
     with lone_node() as (node, connection):
-        connection.ask("REPLICAOF", "127.0.0.1", free_ports(1)[0])
+        source = RedisServer("--repl-diskless-sync-delay", "0")
+        connection.ask("REPLICAOF", "127.0.0.1", source.port)
+        expect_failing(node, "replicaof", "link to the source Redis is not up")
+        with source:
+            expect_ready(node)
         expect(node, 200, "read-only replica", "redraft_source_link_up 0", "link to the source Redis is not up")
 
 
