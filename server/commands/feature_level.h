@@ -63,6 +63,8 @@ enum FeatureLevel : std::uint8_t {
   // The replies of sessions are charged to a budget. A request is deferred if that is used up, or if it is a read that
   // is not short (short_reads.h).
   // EXEC tells a changed key from another in the same place of the WATCH table, or fails (store::ChangeHistory).
+  // A JSONPath filter evaluates an operand that begins with `$` once, and is charged fewer steps. JSON.GET with one
+  // path given twice replies with an object.
   // This level is not released, so changes to stored results belong here.
   kFifthLevel = 5,
 };

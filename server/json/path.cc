@@ -13,8 +13,13 @@ namespace {
 // Applies segments to values. Its recursion is bounded by the nesting of the path's filters.
 class Evaluator {
  public:
-  Evaluator(const Value& root, Budget& budget, regex::Engine engine, std::uint64_t memory_max = kNoMemoryMax)
-      : root_(root), budget_(budget), engine_(engine), held_max_(std::min(kHeldMax, memory_max / kNominalValueBytes)) {}
+  Evaluator(const Value& root, Budget& budget, regex::Engine engine, bool repeats_root_operands,
+            std::uint64_t memory_max = kNoMemoryMax)
+      : root_(root),
+        budget_(budget),
+        engine_(engine),
+        repeats_root_operands_(repeats_root_operands),
+        held_max_(std::min(kHeldMax, memory_max / kNominalValueBytes)) {}
 
   Status run(std::span<const Segment> segments, std::vector<Value>& matches) {
     std::vector<Value> found = select(segments, root_);
@@ -126,15 +131,26 @@ class Evaluator {
     }
   }
 
-  std::vector<Value> values_of(const Operand& operand, const Value& current) {
-    return select(operand.path.segments, operand.type == Operand::Type::kRoot ? root_ : current);
+  struct Matches {
+    bool any = false;
+    std::optional<Value> only;  // if there is exactly one
+  };
+  Matches matches_from(const Operand& operand, const Value& start) {
+    const std::vector<Value> values = select(operand.path.segments, start);
+    return {!values.empty(), values.size() == 1 ? std::optional(values.front()) : std::nullopt};
+  }
+  Matches matches_of(const Operand& operand, const Value& current) {
+    if (operand.type != Operand::Type::kRoot) return matches_from(operand, current);
+    if (repeats_root_operands_) return matches_from(operand, root_);
+    const auto known = root_matches_.find(&operand);
+    if (known != root_matches_.end()) return known->second;
+    return root_matches_.emplace(&operand, matches_from(operand, root_)).first->second;
   }
   // A path has a value only if it has exactly one match.
   std::optional<Value> value_of(const Operand& operand, const Value& current) {
     if (operand.type == Operand::Type::kLiteral) return Value(operand.literal);
     if (operand.type == Operand::Type::kCurrent && operand.path.segments.empty()) return current;
-    const std::vector<Value> values = values_of(operand, current);
-    return values.size() == 1 ? std::optional(values.front()) : std::nullopt;
+    return matches_of(operand, current).only;
   }
 
   std::string_view string_of(const Value& value, std::string& scratch) {
@@ -187,7 +203,7 @@ class Evaluator {
     if (condition.type == Type::kNot) return !part_holds(condition.parts.front());
     const Operand& left = condition.operands.front();
     if (condition.type == Type::kExists) {
-      return left.type == Operand::Type::kLiteral ? left.literal != "false" : !values_of(left, current).empty();
+      return left.type == Operand::Type::kLiteral ? left.literal != "false" : matches_of(left, current).any;
     }
     const std::optional<Value> a = value_of(left, current);
     const std::optional<Value> b = value_of(condition.operands.back(), current);
@@ -213,9 +229,11 @@ class Evaluator {
   Value root_;
   Budget& budget_;
   regex::Engine engine_;
+  bool repeats_root_operands_;
   std::uint64_t held_max_;
   std::size_t held_ = 0;  // the values in all lists under construction, including those of enclosing filters
   bool too_many_ = false;
+  std::map<const Operand*, Matches> root_matches_;
   std::map<const Condition*, PatternSearch> searches_;  // for the patterns in the path
   std::optional<std::string> last_source_;              // the last pattern from the document
   std::optional<PatternSearch> last_search_;
@@ -255,7 +273,9 @@ Path Path::without_first(std::size_t count) const {
 }
 
 Status Path::select(const Value& root, std::vector<Value>& matches, Budget& budget, std::uint64_t memory_max) const {
-  if (!is_root()) return Evaluator(root, budget, engine_, memory_max).run(syntax_->segments, matches);
+  if (!is_root()) {
+    return Evaluator(root, budget, engine_, repeats_root_operands_, memory_max).run(syntax_->segments, matches);
+  }
   matches.push_back(root);
   return Done{};
 }
@@ -266,7 +286,7 @@ std::optional<std::string_view> Path::last_name() const {
 }
 
 Status Path::select_parent(const Value& root, std::vector<Value>& matches, Budget& budget) const {
-  return Evaluator(root, budget, engine_)
+  return Evaluator(root, budget, engine_, repeats_root_operands_)
       .run(std::span(syntax_->segments).first(syntax_->segments.size() - 1), matches);
 }
 

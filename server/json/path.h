@@ -39,6 +39,10 @@ class Path {
   // Returns the path that follows the first `count` segments. Requires that there are more than `count`.
   [[nodiscard]] Path without_first(std::size_t count) const;
 
+  // Makes filters evaluate an operand that begins with `$` for every value, as they do below feature level 5. The
+  // results are the same, but the steps are not.
+  void repeat_root_operands() { repeats_root_operands_ = true; }
+
   // Appends the matches. Fails if the budget is exhausted, there are more than kMatchesMax, or the lists of values need
   // more than `memory_max` bytes.
   [[nodiscard]] Status select(const Value& root, std::vector<Value>& matches, Budget& budget,
@@ -52,6 +56,7 @@ class Path {
  private:
   std::shared_ptr<const PathSyntax> syntax_;
   bool legacy_ = false;
+  bool repeats_root_operands_ = false;
   regex::Engine engine_ = regex::Engine::kMatcher;
 };
 

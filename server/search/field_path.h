@@ -17,6 +17,8 @@ namespace redraft::search {
   json::Budget budget(kParseStepsMax);
   Result<json::Path> path = json::Path::parse(text, &budget, engine);
   if (budget.exhausted()) return Error{ErrorCode::kInvalid, "the path or its regular expressions are too large"};
+  // The steps decide whether a key is indexed, and FT.DROPINDEX DD depends on that at apply.
+  if (path) path->repeat_root_operands();
   return path;
 }
 

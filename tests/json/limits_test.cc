@@ -44,6 +44,19 @@ TEST(JsonLimits, ASmallChangeTouchesFewPagesOfALargeDocument) {
   }
 }
 
+TEST(JsonLimits, AFilterEvaluatesAnOperandAtTheRootOnce) {
+  Budget unlimited;
+  const Pages pages(Pages::cut(wide_document(5'000), 0, Page::kSizeMax, unlimited));
+  const auto steps_of = [&pages](const char* path) {
+    Budget budget;
+    std::vector<Value> matches;
+    EXPECT_TRUE(Path::parse(path)->select(Value(pages), matches, budget).ok());
+    EXPECT_EQ(matches.size(), 1u);
+    return budget.spent();
+  };
+  EXPECT_LT(steps_of("$.list[?(@.id < $.last)]"), steps_of("$.list[?(@.id < 1)]") * 11 / 10);
+}
+
 TEST(JsonLimits, ALargeDocumentYieldsAndIsFreedInSlices) {
   TestNode node;
   ASSERT_EQ(node.run({"JSON.SET", "k", "$", wide_document(10'000)}), "+OK\r\n");

@@ -88,7 +88,9 @@ bool parse_json_reply_form(Context& context, std::size_t i, bool follows_path, J
   return true;
 }
 
-bool parse_json_get_options(JsonCall& call, json::Format& format, JsonReplyForm& form, std::vector<JsonPath>& paths) {
+// A repeated path is left out of `paths`, and counted in `repeated`.
+bool parse_json_get_options(JsonCall& call, json::Format& format, JsonReplyForm& form, std::vector<JsonPath>& paths,
+                            std::size_t& repeated) {
   Context& context = call.context;
   std::set<std::string_view> seen;
   for (std::size_t i = 2; i < context.argument_count(); ++i) {
@@ -101,8 +103,11 @@ bool parse_json_get_options(JsonCall& call, json::Format& format, JsonReplyForm&
       *option = context.argument(i);
     } else if (context.level >= kFourthLevel && option_is(context, i, "format")) {
       if (!parse_json_reply_form(context, ++i, !paths.empty(), form)) return false;
-    } else if (!option_is(context, i, "noescape") &&
-               (seen.insert(context.argument(i)).second || form != JsonReplyForm::kText)) {
+    } else if (option_is(context, i, "noescape")) {
+      continue;
+    } else if (!seen.insert(context.argument(i)).second && form == JsonReplyForm::kText) {
+      ++repeated;
+    } else {
       std::optional<JsonPath> path = call.path(i);
       if (!path) return false;
       paths.push_back(std::move(*path));
@@ -124,7 +129,8 @@ void json_get(Context& context) {
   json::Format format;
   JsonReplyForm form = JsonReplyForm::kText;
   std::vector<JsonPath> paths;
-  if (!is_root && !parse_json_get_options(call, format, form, paths)) return;
+  std::size_t repeated = 0;
+  if (!is_root && !parse_json_get_options(call, format, form, paths, repeated)) return;
   if (!call.find(context.argument(1), document)) return;
   if (!document) return context.reply.null();
   if (is_root) return answer_json_root(context, *document, only == "$");
@@ -132,7 +138,7 @@ void json_get(Context& context) {
     return answer_expanded_json(context, *document, paths, form == JsonReplyForm::kExpanded);
 
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
-  const std::size_t level = paths.size() > 1 ? 1 : 0;
+  const std::size_t level = paths.size() > 1 || (repeated > 0 && context.level >= kFifthLevel) ? 1 : 0;
   JsonText text(call, format);
   // Without the draft, each of many paths would search a wide container again.
   constexpr std::size_t kSeparatePathsMax = 64;
