@@ -65,6 +65,7 @@ enum FeatureLevel : std::uint8_t {
   // EXEC tells a changed key from another in the same place of the WATCH table, or fails (store::ChangeHistory).
   // A JSONPath filter evaluates an operand that begins with `$` once, and is charged fewer steps. JSON.GET with one
   // path given twice replies with an object.
+  // A script that a proxied client sends with EVAL enters the replicated cache even if it only reads.
   // This level is not released, so changes to stored results belong here.
   kFifthLevel = 5,
 };

@@ -56,7 +56,19 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
         memory_.admit(session, command, arguments, commands::memory_demand(command, arguments));
     if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
   }
-  reads_.add(session, command, arguments, path == ScriptPath::kTry);
+  return dispatch_read(session, command, arguments, path == ScriptPath::kTry);
+}
+
+// A proxied connection outlives its leader, and libraries go on to use EVALSHA on it. A new script therefore reaches
+// the cache of every node before the client gets a reply, even if the script does not write.
+bool Scripts::dispatch_read(Session& session, const Command& command, Arguments arguments, bool tries) {
+  const bool replicates = must_replicate_script(group_, session, command, arguments);
+  if (replicates && !session.pending.empty()) {  // only the oldest request can wait for a log entry
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  if (replicates) replicate_script(group_, arguments[1]);
+  reads_.add(session, command, arguments, tries, /*awaits_entry=*/replicates);
   return true;
 }
 

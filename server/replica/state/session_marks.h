@@ -55,6 +55,8 @@ inline constexpr std::string_view kReplies = "replies";
 // The second argument is the session's term.
 inline constexpr std::string_view kClose = "close";
 inline constexpr std::string_view kEnd = "end";
+// From feature level 5 on. The second argument is a script that the connection has sent with EVAL or EVAL_RO.
+inline constexpr std::string_view kScript = "script";
 }  // namespace session_change
 
 }  // namespace redraft::replica

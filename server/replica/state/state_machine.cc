@@ -244,7 +244,8 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
       poison(context, context.arguments);
       break;
     case CommandId::kProxySession:
-      end_session(context);
+      context.arguments[0] == session_change::kScript ? commands::remember_script(context, context.arguments[1])
+                                                      : end_session(context);
       break;
     case CommandId::kFragment:
       return add_fragment(context, command, ran);

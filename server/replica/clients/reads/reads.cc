@@ -74,7 +74,8 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
       searches_(searches),
       drain_(std::move(drain)) {}
 
-[[gnu::noinline]] void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries) {
+[[gnu::noinline]] void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries,
+                                  bool awaits_entry) {
   output_.count(session, command);
   Pending pending{
       .kind = Pending::Kind::kRead, .silent = session.silent, .command = &command, .number = session.command_number};
@@ -91,7 +92,9 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
     arguments = append_id(session, pending, arguments, with_id);
   }
   keep_arguments(host_, session, pending, arguments);
-  place(session, pending);
+  if (!awaits_entry) return place(session, pending);
+  pending.batch = group_.want_entry(session.id());
+  session.pending.push_back(pending);
 }
 
 [[gnu::flatten]] void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
@@ -241,7 +244,8 @@ bool Reads::run(Session& session) {
   }
   if (answered && head.tries) {
     --session.writes.undecided;
-    if (ProxySession* const own = session.proxy.session.get()) own->unrecoverable = std::max(own->unrecoverable, head.number);
+    if (ProxySession* const own = session.proxy.session.get())
+      own->unrecoverable = std::max(own->unrecoverable, head.number);
   }
   return answered;
 }

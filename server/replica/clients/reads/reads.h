@@ -42,7 +42,9 @@ class Reads {
         Searches& searches, std::function<void(Session&)> drain);
 
   // Makes the read the session's newest pending request. `tries` is true for a script that may turn out to write.
-  void add(Session& session, const commands::Command& command, Arguments arguments, bool tries = false);
+  // With `awaits_entry` the read's barrier is the open batch, which requires that no other request is pending.
+  void add(Session& session, const commands::Command& command, Arguments arguments, bool tries = false,
+           bool awaits_entry = false);
   // Like `add`, for a read of a run.
   void add_simple(Session& session, const commands::Command& command, Arguments arguments);
   // Runs the simple reads at the front of the session that share the barrier of the first, which must have passed, and

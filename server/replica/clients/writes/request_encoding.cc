@@ -1,6 +1,7 @@
 #include "server/replica/clients/writes/request_encoding.h"
 
 #include "server/commands/scripts.h"
+#include "server/replica/group/group.h"
 #include "server/replica/state/connection_id.h"
 
 namespace redraft::replica {
@@ -52,6 +53,20 @@ std::span<const std::string_view> script_for_log(StateMachine& state, const comm
   replaced[1] = body;
   id = commands::CommandId::kEval;
   return replaced;
+}
+
+bool must_replicate_script(Group& group, const Session& session, const commands::Command& command,
+                           std::span<const std::string_view> arguments) {
+  const bool has_body = command.id == commands::CommandId::kEval || command.id == commands::CommandId::kEvalRo;
+  if (!has_body || !session.proxy.active || !group.leading() || !group.takes_writes()) return false;
+  StateMachine& state = group.state();
+  return group.feature_level() >= commands::kFifthLevel && Pipeline::fits(encoded_size({}, arguments)) &&
+         state.store()->scripts().body(state.scripts().digest_of(arguments[1])) == nullptr;
+}
+
+void replicate_script(Group& group, std::string_view body) {
+  const std::array<std::string_view, 2> words{session_change::kScript, body};
+  static_cast<void>(group.log({.id = commands::CommandId::kProxySession}, words));
 }
 
 }  // namespace redraft::replica

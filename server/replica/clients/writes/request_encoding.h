@@ -76,4 +76,10 @@ void keep_command(Host& host, Session& session, Pending& pending, const CommandH
                                                                commands::CommandId& id,
                                                                std::vector<std::string_view>& replaced);
 
+class Group;
+// Returns true if a proxied client's EVAL or EVAL_RO has a script that the replicated cache lacks and can take now.
+[[nodiscard]] bool must_replicate_script(Group& group, const Session& session, const commands::Command& command,
+                                         std::span<const std::string_view> arguments);
+void replicate_script(Group& group, std::string_view body);
+
 }  // namespace redraft::replica

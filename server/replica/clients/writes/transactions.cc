@@ -147,6 +147,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   transaction.writes =
       transaction.writes || command.is(commands::kWrite) || publishes || commands::changes_scripts(command);
   if (script) {
+    if (must_replicate_script(group_, session, command, arguments)) replicate_script(group_, arguments[1]);
     transaction.needs_memory = transaction.needs_memory ||
                                commands::script_needs_memory(command, arguments, *state_.store(), state_.scripts());
     const commands::ScriptPath path = commands::script_path(command, arguments, *state_.store(), state_.scripts());
