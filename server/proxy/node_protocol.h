@@ -30,6 +30,11 @@ inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
   return reply.substr(text + 1, reply.find('\r', text + 1) - text - 1);
 }
 
+// Returns true for a published message. `reply` may be incomplete.
+[[nodiscard]] inline bool is_message(std::string_view reply) {
+  return (reply.starts_with('*') || reply.starts_with('>')) && kind_of(reply).ends_with("message");
+}
+
 [[nodiscard]] inline bool is_note(std::string_view reply) {
   return reply.starts_with('>') && kind_of(reply) == "proxy-note";
 }

@@ -52,6 +52,10 @@ bool ProxiedConnection::unread() const {
 void ProxiedConnection::set_client_unread(bool unread) {
   if (session_.paused() == unread) return;
   session_.set_paused(unread);
+  if (answered_.subscribed()) {
+    link_.backlog = unread ? Link::Backlog::kPossible : Link::Backlog::kBeingChecked;
+    if (!unread) session_.renew();
+  }
   if (!unread) send_requests();
 }
 
@@ -411,6 +415,7 @@ void ProxiedConnection::finish_rebuild() {
   // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
   if (gap_began_ms_ || missed_invalidations_) push(answered_.cache_flush());
   gap_began_ms_.reset();
+  if (link_.backlog == Link::Backlog::kBeingChecked && !session_.needs_begin()) link_.backlog = Link::Backlog::kNone;
   lost_ = false;
   rewind();
 }

@@ -94,7 +94,7 @@ class ProxiedConnection {
   // Tells whether the client is not reading its replies. With several shards only the router knows that.
   void set_client_unread(bool unread);
   // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
-  [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply() || !link_.steps.empty(); }
+  [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
   // Call this when a connection to the presumed leader has been established. `proof` is required unless that is
   // this process's node.
   void connected(std::optional<LinkProof> proof = std::nullopt);
@@ -218,6 +218,10 @@ class ProxiedConnection {
     bool held_back = false;      // the session keeps the next complete request from being sent
     bool awaits_stream = false;  // the newest request is SYNC or PSYNC
     bool raw = false;            // the client's bytes are passed on unparsed: after a protocol error, and for a replica
+
+    // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
+    // to a later request proves that they have all arrived.
+    enum class Backlog : std::uint8_t { kNone, kPossible, kBeingChecked } backlog = Backlog::kNone;
 
     resp::ReplyScanner scanner;
     std::string partial;  // the beginning of an incomplete reply

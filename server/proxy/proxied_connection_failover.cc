@@ -78,7 +78,9 @@ bool ProxiedConnection::ends_with_leader() const {
   // A request that seemed queued by MULTI may have run.
   const bool misjudged = sent_is_stale_ && !queue_.empty() && !session_.active();
   const bool reply_is_cut = passing_ || matcher_.incomplete();
-  return over_ || link_.raw || reply_is_cut || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
+  const bool misses_messages =
+      answered_.subscribed() && (link_.backlog != Link::Backlog::kNone || session_.paused() || is_message(link_.partial));
+  return over_ || link_.raw || reply_is_cut || misses_messages || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
 }
 
 bool ProxiedConnection::can_move() const {

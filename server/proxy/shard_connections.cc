@@ -75,8 +75,7 @@ void ShardConnections::take_reply(ShardId shard, Peer& peer, std::string reply, 
 // A published message reaches every shard, so only a shard's own events count. A message may also arrive after the
 // client has unsubscribed, before this shard has heard of that.
 bool ShardConnections::is_wanted_message(std::string_view push) const {
-  const bool is_array = push.starts_with('*') || push.starts_with('>');
-  if (!is_array || !kind_of(push).ends_with("message")) return true;
+  if (!is_message(push)) return true;
   const std::vector<resp::Reply> words = resp::read_reply(push).reply.elements;
   if (!subscriber_ || words.size() < 3) return false;
   const bool by_pattern = words[0].text == "pmessage";

@@ -1,10 +1,12 @@
 """Across a leader change, the proxy port either keeps a connection's database, user and transaction or closes the
 connection. No command runs in another database or as another user, and no transaction runs partly."""
 
+import contextlib
+import hashlib
 import unittest
 
 from cluster import Proxied, wait_for
-from resp import Connection, command
+from resp import Closed, Connection, command
 
 
 class State(unittest.TestCase):
@@ -26,6 +28,30 @@ class State(unittest.TestCase):
             self.client.ask(*words)
         self.cluster.hand_over()
         self.assertEqual(self.client.ask("GET", "k"), b"three")
+
+    def test_a_script_that_has_not_written_is_still_known(self):
+        def transfer():
+            self.cluster.hand_over(next(node for node in self.cluster.followers() if node is not self.node))
+        for number, change in enumerate((transfer, lambda: self.cluster.wait_leader().kill())):
+            script = f"return {number}"
+            self.assertEqual(self.client.ask("EVAL", script, 0), number)
+            change()
+            for words in ("MULTI",), ("INCR", "n"), ("EVALSHA", hashlib.sha1(script.encode()).hexdigest(), 0):
+                self.client.ask(*words)
+            self.assertEqual(self.client.ask("EXEC"), [number + 1, number])
+
+    def test_a_subscriber_that_lags_gets_all_messages_or_is_closed(self):
+        publisher, messages = self.connect(), []
+        self.client.ask("SUBSCRIBE", "news")
+        for number in range(250):
+            publisher.ask("PUBLISH", "news", b"%03d" % number + bytes(100_000))
+        self.cluster.wait_leader().kill()
+        wait_for(lambda: publisher.ask("INCR", "n"), "next leader")
+        publisher.ask("PUBLISH", "news", "250")
+        with contextlib.suppress(Closed, ConnectionError):
+            while messages[-1:] != [250]:
+                messages.append(int(self.client.read().plain()[2][:3]))
+        self.assertEqual(messages, list(range(len(messages))))
 
     def test_the_rest_of_an_aborted_transaction_does_not_run(self):
         self.client.ask("MULTI")
