@@ -54,6 +54,17 @@ class OutageTest(unittest.TestCase):
 
 
 class ShardDown(OutageTest):
+    def test_a_library_can_check_its_scripts(self):
+        with Movable(2, proxy=True) as cluster:
+            home, lost = cluster.leaders()
+            client, key = self.client(home.proxy_port), cluster.new_key(0)
+            script = "return redis.call('incr', KEYS[1])"
+            digest = client.ask("SCRIPT", "LOAD", script)
+            lost.kill()
+            self.assertEqual(client.ask("SCRIPT", "EXISTS", digest, "0" * 40), [1, 0])
+            self.assertEqual(client.ask("SCRIPT", "LOAD", script), digest)
+            self.assertEqual(client.ask("EVALSHA", digest, 1, key), 1)
+
     def test_an_outage_is_reported_and_spares_the_other_shards(self):
         with Movable(2, proxy=True, options=("--notify-keyspace-events", "E$")) as cluster:
             home, lost = cluster.leaders()

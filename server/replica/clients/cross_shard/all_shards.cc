@@ -13,6 +13,7 @@
 #include "server/commands/shard_access.h"
 #include "server/replica/clients/cross_shard/info_totals.h"
 #include "server/replica/state/entry_payload.h"
+#include "server/replica/state/state_machine.h"
 #include "server/search/registry.h"
 
 namespace redraft::replica {
@@ -71,6 +72,19 @@ bool needs_every_shard(const commands::Command& command, std::span<const std::st
     if (inner != nullptr && header.number == 0 && needs_every_shard(*inner, words, {}, 0, store)) return true;
   }
   return false;
+}
+
+bool asks_about_known_scripts(const commands::Command& command, std::span<const std::string_view> arguments,
+                              StateMachine& state) {
+  if (command.reach != commands::Reach::kScripts || command.id == commands::CommandId::kScriptFlush) return false;
+  return command.id != commands::CommandId::kScriptLoad ||
+         state.store()->scripts().loaded(state.scripts().digest_of(arguments[2]));
+}
+
+std::vector<ShardId> reachable_shards(const ShardNetwork& network, ShardId self) {
+  std::vector<ShardId> shards = network.shards();
+  std::erase_if(shards, [&](ShardId shard) { return shard != self && !network.reaches(shard); });
+  return shards;
 }
 
 // If a shard that is left out has received slots, the answers of the others do not cover all slots.

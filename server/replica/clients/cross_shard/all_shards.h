@@ -43,4 +43,11 @@ enum class ShardScope : std::uint8_t {
 // section is removed. `with_field_ttls` adds the fields of Redis 7.4 where hash fields have a TTL.
 [[nodiscard]] std::string with_keyspace_of(std::span<const ShardReply> counts, std::string info, bool with_field_ttls);
 
+class StateMachine;
+// Returns true for SCRIPT EXISTS, and for SCRIPT LOAD of a script that is loaded here. Libraries send these before
+// their pipelines, so the shards that are reachable answer them. Another shard that lacks the script says so itself.
+[[nodiscard]] bool asks_about_known_scripts(const commands::Command& command,
+                                            std::span<const std::string_view> arguments, StateMachine& state);
+[[nodiscard]] std::vector<ShardId> reachable_shards(const ShardNetwork& network, ShardId self);
+
 }  // namespace redraft::replica

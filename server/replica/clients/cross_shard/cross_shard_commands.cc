@@ -128,6 +128,7 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
   }
   if (request.plan.form == Form::kQuery) return take_query_answers(session, request, arguments);
   if (request.plan.reach != ShardScope::kOneShard && !covers_all_shards(attempt, protocol_.network()) &&
+      !asks_about_known_scripts(*request.command, arguments, state_) &&
       needs_every_shard(*request.command, arguments, session.transaction.commands, session.db, *state_.store())) {
     return retry(session, request, kStaleMapPause_us, kShardDownError);
   }
@@ -169,7 +170,9 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   }
   if (request.findings.is_aborted() && !key_of_id(session, command, keys)) return answer_aborted(session, request);
   std::vector<ShardId> all;
-  if (means_all_shards(session, command, arguments)) {
+  if (asks_about_known_scripts(command, arguments, state_)) {
+    all = reachable_shards(protocol_.network(), state_.store()->shards().self);
+  } else if (means_all_shards(session, command, arguments)) {
     all = needs_every_shard(command, arguments, session.transaction.commands, session.db, *state_.store())
               ? protocol_.network().shards()
               : shards_for_all_keys(protocol_.network(), state_.store()->shards());
@@ -341,8 +344,8 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   std::vector<std::string_view> replaced;
   const bool is_aborted = request.findings.is_aborted();
   const std::string changed = is_aborted ? WatchedKeys::encode_result(request.findings.watched) : std::string();
-  const std::array<std::string_view, 3> transaction{
-      arguments[0], changed, is_aborted ? std::string_view() : session.transaction.commands};
+  const std::array<std::string_view, 3> transaction{arguments[0], changed,
+                                                    is_aborted ? std::string_view() : session.transaction.commands};
   Arguments inner = is_transaction ? Arguments(transaction) : arguments;
   if (commands::is_script_call(command)) inner = script_for_log(state_, command, arguments, plan.command, replaced);
   const std::string encoded = store::encode(plan);
