@@ -80,6 +80,7 @@ enum class Merge : std::uint8_t {
   kMinimum,
   kTimeSeries,     // arrays of samples, each of which begins with its time, oldest first
   kLatestByEvent,  // arrays with one sample for each event; the newest one counts
+  kMemoryFields,   // maps, whose sizes are added, and whose ratios are computed from the sums
 };
 
 // Which shards a command reaches.
@@ -107,7 +108,7 @@ enum Trait : std::uint16_t {
   kAssignsSlots = 1u << 8,
   kRenamesKey = 1u << 9,
   kSetsExpiryOfAllKeys = 1u << 10,  // it gives all of its keys one expiry time
-  // The next three say what bounds a read's time and reply (short_reads.h). Entries from feature level 5 depend on them.
+  // The next three say what bounds a read's time and reply (short_reads.h). Entries of level 5 depend on them.
   kCostsItsArguments = 1u << 11,
   kCostsItsValues = 1u << 12,  // the whole values of its keys
   kCostsItsFields = 1u << 13,  // the hash fields that it names

@@ -150,6 +150,45 @@ std::string merge_logs(const RequestGroup& group, const LeaderReplies& replies) 
   return reply;
 }
 
+// Merges the replies to MEMORY STATS.
+std::string merge_memory_stats(const LeaderReplies& replies) {
+  std::vector<std::pair<std::string, std::string_view>> fields;  // with the first leader's value
+  std::map<std::string, std::int64_t> sums;
+  for (const auto& [shard, reply] : replies) {
+    resp::ReplyScanner scanner;
+    for (std::string_view rest = std::string_view(reply).substr(reply.find('\n') + 1); !rest.empty();) {
+      const std::string name = resp::read_reply(rest).reply.text;
+      rest.remove_prefix(scanner.scan(rest));
+      const std::string_view value = rest.substr(0, scanner.scan(rest));
+      rest.remove_prefix(value.size());
+      if (!sums.contains(name)) fields.emplace_back(name, value);
+      sums[name] += resp::read_reply(value).reply.integer;
+    }
+  }
+  const auto ratio = [&sums](const std::string& part, const std::string& whole) {
+    return sums[whole] == 0 ? 0.0 : static_cast<double>(sums[part]) / static_cast<double>(sums[whole]);
+  };
+  sums["keys.bytes-per-key"] = static_cast<std::int64_t>(ratio("dataset.bytes", "keys.count"));
+  const std::map<std::string, double> ratios{
+      {"dataset.percentage", 100 * ratio("dataset.bytes", "total.allocated")},
+      {"peak.percentage", 100 * ratio("total.allocated", "peak.allocated")},
+      {"allocator-rss.ratio", ratio("allocator.resident", "allocator.allocated")},
+      {"fragmentation", ratio("allocator.resident", "total.allocated")}};
+  std::string reply;
+  const bool resp3 = replies.begin()->second.starts_with('%');
+  resp::Writer writer(reply, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  writer.map(fields.size());
+  for (const auto& [name, value] : fields) {
+    writer.bulk(name);
+    if (ratios.contains(name)) {
+      writer.number(ratios.at(name));
+    } else {
+      value.starts_with(':') ? writer.integer(sums[name]) : writer.raw(value);
+    }
+  }
+  return reply;
+}
+
 bool filters_clients(const RequestGroup& group) {
   const bool lists = group.command->id == commands::CommandId::kClientList;
   if (!lists && group.command->id != commands::CommandId::kClientKill) return false;
@@ -215,6 +254,7 @@ std::string EveryLeaderRequest::merge(const RequestGroup& group) const {
   const auto rank = [](const auto& one) { return rank_of_reply(one.second); };
   const std::string& highest = std::ranges::max_element(replies_, {}, rank)->second;
   const commands::Command& command = *group.command;
+  if (command.merge == commands::Merge::kMemoryFields && !highest.starts_with('-')) return merge_memory_stats(replies_);
   if (highest.starts_with('$') || highest.starts_with('=')) return merge_client_lists(replies_);
   if (highest.starts_with('*')) {
     return command.merge == commands::Merge::kLatestByEvent ? merge_latest_latencies(replies_)

@@ -236,9 +236,20 @@ class ThreeShards(ProxyClients):
         self.assertEqual([ask(node, "ACL", "LOG") for node in self.cluster.nodes], [[]] * 3)
         self.assertEqual(client.ask("LATENCY", "LATEST"), [])
 
+    def test_memory_stats_has_the_sums(self):
+        for protocol in 2, 3:
+            client = self.connect(protocol=protocol)
+            client.ask("MSET", *(word for key in self.keys for word in (key, bytes(1 << 20))))
+            words = [item.value for item in client.call("MEMORY", "STATS").value]
+            stats = dict(zip(words[::2], words[1::2]))
+            self.assertEqual(int(stats[b"keys.count"]), client.ask("DBSIZE"))
+            self.assertGreater(int(stats[b"dataset.bytes"]), 3 << 20)
+            self.assertLessEqual(float(stats[b"dataset.percentage"]), 100)
+            client.ask("DEL", *self.keys)
+
     def test_what_would_see_one_shard_is_refused(self):
         client = self.connect()
-        for words in ("MEMORY", "STATS"), ("DEBUG", "DIGEST"), ("DEBUG", "POPULATE", 9), ("LATENCY", "HISTOGRAM"):
+        for words in ("MEMORY", "DOCTOR"), ("DEBUG", "DIGEST"), ("DEBUG", "POPULATE", 9), ("LATENCY", "HISTOGRAM"):
             self.assert_error(client.call(*words), b"several shards")
         for words in ("CLIENT", "KILL", "ID", 1), ("CLIENT", "PAUSE", 1), ("SLOWLOG", "LEN"), ("PUBSUB", "NUMPAT"):
             self.assert_error(pipeline(client, transaction(("INCR", self.keys[2]), words))[-1], b"EXECABORT")
