@@ -69,7 +69,6 @@ inline void SessionTable::set_totals(Session& session, std::size_t bytes, std::s
 void SessionTable::store(Session& session, std::uint64_t number, std::string_view reply, std::size_t charge) {
   const std::string_view text = text_to_keep(session, reply);
   Reply* const newest = session.replies.empty() ? nullptr : &session.replies.back();
-  ensure(newest == nullptr || newest->number < number, "a session's requests are applied in order, and once each");
   if (newest != nullptr && newest->number + 1 == number && newest->charge == charge && !text.empty() &&
       newest->text == text) {
     newest->number = number;
@@ -222,7 +221,6 @@ bool SessionTable::decode(std::string_view bytes) {
     for (std::uint64_t left = from.number(); left > 0 && from.ok(); --left) {
       const std::uint64_t number = from.number();
       const std::string_view text = from.bytes();
-      if (!session.replies.empty() && number <= session.last) return false;
       store(session, number, text, charges_ ? from.number() : 0);
     }
     session.last = last;

@@ -40,10 +40,12 @@ std::uint64_t logged_number(std::string_view word) {
 bool must_defer(store::Store& store, SessionTable::Session& session, const Applied& command, const SessionMark& mark,
                 bool is_read) {
   if (session.deferred > mark.confirmed) return true;
+  ensure(!mark.may_defer || command.header.number > session.last, "a session's requests run in order, and once each");
   session.deferred = 0;
   if (!mark.may_defer || planted::is(planted::Bug::kRepliesWithoutBudget)) return false;
-  const bool fits = store.session_table().has_budget_for(session) &&
-                    (!is_read || commands::is_short_read(store, command.header.db, *command.command, command.arguments));
+  const bool fits =
+      store.session_table().has_budget_for(session) &&
+      (!is_read || commands::is_short_read(store, command.header.db, *command.command, command.arguments));
   if (!fits) session.deferred = command.header.number;
   return !fits;
 }
