@@ -12,6 +12,7 @@ void OnOutOfMemory::install() {
 
 void OnOutOfMemory::handle() {
   if (action_ == kThrow) throw std::bad_alloc();
+  is_aborting_ = true;
   fail(
       "out of memory while applying the Raft log; aborting so that this node's data do not diverge. Set or lower "
       "maxmemory, or give the process more memory");

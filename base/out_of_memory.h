@@ -21,11 +21,14 @@ class OnOutOfMemory {
 
   // Sets the process's std::new_handler. Until this is called every failed allocation throws.
   static void install();
+  // Returns true if this thread is aborting the process because an allocation has failed.
+  [[nodiscard]] static bool is_aborting() { return is_aborting_; }
 
  private:
   [[noreturn]] static void handle();
 
   static inline thread_local Action action_ = kThrow;
+  static inline thread_local bool is_aborting_ = false;
   Action outer_;
 };
 

@@ -167,6 +167,10 @@ class Diagnosis {
     if (info_.text("raft_halted_command") == "(diverged)") {
       add(Severity::kSevere, "This node is halted and serves no data: its data had diverged from the majority's.",
           "No action is needed while another member is up: the node fetches that member's snapshot.");
+    } else if (info_.text("raft_halted_waits_for") == "memory") {
+      add(Severity::kSevere, "This node is halted and serves no data: it keeps running out of memory.",
+          fmt::format("Give it at least {}, restart it, and set maxmemory.",
+                      size_text(info_.number("raft_needed_memory_bytes"))));
     } else if (info_.number("raft_halted") != 0) {
       add(Severity::kSevere,
           fmt::format("This node is halted and serves no data: the command '{}' at log index {} crashes it.",

@@ -212,6 +212,8 @@ constexpr auto kRaftFields = std::to_array<FieldMetric>({
      "Whether this node's group has stopped serving because its place belongs to another."},
     {"raft_identity_mismatches", "redraft_identity_mismatches", "gauge",
      "Addresses at which this node finds another node than it expects."},
+    {"raft_needed_memory_bytes", "redraft_needed_memory_bytes", "gauge",
+     "Memory that this node needs, if its previous process has run out of it, and otherwise 0."},
     {"raft_halted", "redraft_halted", "gauge", "Whether this node has stopped applying at a command that crashes it."},
     {"raft_skipped_commands", "redraft_skipped_commands_total", "counter",
      "Commands that the cluster has skipped because they crash nodes."},

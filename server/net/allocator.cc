@@ -9,15 +9,25 @@ extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argu
     __attribute__((weak));
 
 namespace redraft::net {
+namespace {
+
+std::uint64_t statistic(const char* name) {
+  std::size_t value = 0;
+  std::size_t size = sizeof(value);
+  return mallctl != nullptr && mallctl(name, &value, &size, nullptr, 0) == 0 ? value : 0;
+}
+
+}  // namespace
 
 std::uint64_t allocated_bytes() {
-  if (mallctl == nullptr) return 0;
   std::uint64_t epoch = 1;  // advancing the epoch refreshes jemalloc's statistics
   std::size_t size = sizeof(epoch);
-  mallctl("epoch", &epoch, &size, &epoch, size);
-  std::size_t allocated = 0;
-  size = sizeof(allocated);
-  return mallctl("stats.allocated", &allocated, &size, nullptr, 0) == 0 ? allocated : 0;
+  if (mallctl != nullptr) mallctl("epoch", &epoch, &size, &epoch, size);
+  return statistic("stats.allocated");
+}
+
+std::uint64_t heap_address_space() {
+  return statistic("stats.mapped") + statistic("stats.retained");
 }
 
 std::string allocator_name() {

@@ -9,6 +9,10 @@ namespace redraft::net {
 // links.
 [[nodiscard]] std::uint64_t allocated_bytes();
 
+// Returns the address space that jemalloc has mapped, whether it is in use or not, or 0 without jemalloc. The figure is
+// as recent as the last call of `allocated_bytes`.
+[[nodiscard]] std::uint64_t heap_address_space();
+
 // Returns "jemalloc-" with its version, or "libc".
 [[nodiscard]] std::string allocator_name();
 

@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "base/out_of_memory.h"
 #include "server/net/keepalive_thread.h"
 #include "server/net/signal_stack.h"
 #include "server/replica/group/poison_reads.h"
@@ -107,7 +108,10 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
   alarm(kReportTimeout_s);  // SIGALRM ends a process whose report hangs
   if (!reporting.test_and_set()) {
     // A signal from another process, such as a watchdog, says no more about the running read than SIGKILL does.
-    if (is_fault || info->si_pid == getpid()) blame_running_read();
+    if (is_fault || info->si_pid == getpid()) {
+      if (!OnOutOfMemory::is_aborting()) reported_record->record().note_fault();
+      blame_running_read();
+    }
     write_report(fatal.name);
   }
   // Restore the previous signal action, which ends the process with the usual status and core dump. After a fault, the

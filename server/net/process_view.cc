@@ -7,7 +7,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
+#include <fstream>
 #include <string>
 
 #include "server/net/allocator.h"
@@ -28,16 +28,28 @@ std::string system_name() {
   return std::string(name.sysname) + " " + name.release + " " + name.machine;
 }
 
-std::uint64_t resident_bytes() {
-  std::FILE* file = std::fopen("/proc/self/statm", "re");
-  if (file == nullptr) return 0;
-  std::array<char, 128> line{};
-  const std::size_t size = std::fread(line.data(), 1, line.size() - 1, file);
-  std::fclose(file);
-  unsigned long long total = 0;
-  unsigned long long resident = 0;
-  if (size == 0 || std::sscanf(line.data(), "%llu %llu", &total, &resident) != 2) return 0;
-  return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+struct MappedBytes {
+  std::uint64_t total = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t data = 0;
+};
+
+MappedBytes read_mapped_bytes() {
+  MappedBytes pages;
+  std::uint64_t other = 0;
+  std::ifstream("/proc/self/statm") >> pages.total >> pages.resident >> other >> other >> other >> pages.data;
+  const auto page = static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  return {pages.total * page, pages.resident * page, pages.data * page};
+}
+
+// Returns what `ulimit -d` or `-v` leaves for the heap. `counted` is the present use that the limit counts, which
+// includes the stacks of the threads.
+std::uint64_t heap_limit(int resource, std::uint64_t counted) {
+  rlimit limit{};
+  if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return UINT64_MAX;
+  const std::uint64_t heap = heap_address_space();
+  const std::uint64_t others = heap == 0 ? 0 : counted - std::min(counted, heap);
+  return limit.rlim_cur > others ? limit.rlim_cur - others : 1;
 }
 
 std::uint64_t to_microseconds(const timeval& time) {
@@ -53,12 +65,13 @@ replica::local::ProcessView read_process_view() {
   view.system_name = system_name();
   view.compiler_version = __VERSION__;
   view.allocator = allocator_name();
-  view.resident_bytes = resident_bytes();
+  const MappedBytes mapped = read_mapped_bytes();
+  view.resident_bytes = mapped.resident;
   view.allocator_allocated_bytes = allocated_bytes();
   struct sysinfo system {};
   if (sysinfo(&system) == 0) view.system_memory_bytes = std::uint64_t{system.totalram} * system.mem_unit;
-  view.usable_memory_bytes =
-      std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(view.system_memory_bytes));
+  view.usable_memory_bytes = std::min({view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX),
+                                       heap_limit(RLIMIT_DATA, mapped.data), heap_limit(RLIMIT_AS, mapped.total)});
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
     view.user_cpu_us = to_microseconds(usage.ru_utime);

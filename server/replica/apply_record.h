@@ -6,6 +6,7 @@
 #include <compare>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "server/commands/command_id.h"
 #include "server/replica/read_record.h"
@@ -26,7 +27,8 @@ struct CommandPlace {
 // The record is never synced. The host must replace it with a new one after the machine has rebooted, and the record
 // then treats everything that an earlier process could have applied as possibly answered.
 //
-// The class is trivially copyable. Only the event loop uses it, except that the fatal signal handler calls `running`.
+// The class is trivially copyable. Only the event loop uses it, except that the fatal signal handler calls `running`
+// and `note_fault`.
 class ApplyRecord {
  public:
   // A node stops trying a command after it has died in that command this many times in a row.
@@ -46,8 +48,9 @@ class ApplyRecord {
     // command's fault, and a crash in the indexer is not the fault of the search that has waited for it.
     if (was_indexing) reads_.running = {};
     const bool was_reading = reads_.begin_process();
+    const bool lacked_memory = judge_memory(step);
     if (is_running(step) && !was_indexing && !was_reading) {
-      crashes_ = step == crash_step_ ? crashes_ + 1 : 1;
+      crashes_ = step == crash_step_ || lacked_memory ? crashes_ + 1 : 1;
       crash_step_ = step;
       crash_command_ = command_;
     } else if (stopped_cleanly_ != 0) {
@@ -108,6 +111,20 @@ class ApplyRecord {
     return untracked || std::max(furthest_step_, step) > (place.index << kStepBits | (2 * place.position + 1));
   }
 
+  // ---- A lack of memory, which builds up over many commands, so that the last one is not to blame
+
+  struct MemoryUse {
+    std::uint64_t used = 0;
+    std::uint64_t usable = 0;
+  };
+  // Notes the use between two entries.
+  void note_memory(MemoryUse use) { memory_ = use; }
+  // Notes that the process ends by a fault, and neither by a failed allocation nor by a signal from outside.
+  void note_fault() { faulted_ = 1; }
+  // Returns the last figures of the previous process if it has run out of memory, and otherwise zeros.
+  [[nodiscard]] MemoryUse shortage() const { return shortage_; }
+  void forget_shortage() { shortage_ = {}; }
+
   // ---- Divergence
 
   // True from the start that has discarded a diverged state until a peer's snapshot has replaced that state.
@@ -141,7 +158,7 @@ class ApplyRecord {
   }
 
  private:
-  static constexpr std::uint64_t kVersion = 3;
+  static constexpr std::uint64_t kVersion = 4;
   static constexpr std::uint64_t kUnknown = ~std::uint64_t{0};
   static constexpr std::uint64_t kNodeSlots = 64;
   // A step is a position in applying the log, packed into one word so that a kill cannot tear it. The high bits hold
@@ -154,6 +171,17 @@ class ApplyRecord {
   [[nodiscard]] static bool is_running(std::uint64_t step) { return step % 2 == 1; }
   [[nodiscard]] static CommandPlace place_of(std::uint64_t step) {
     return {step >> kStepBits, (step & kCounterMask) / 2};
+  }
+  // The OOM killer leaves no trace, so the memory in use decides. A command is to blame if a quarter was free before
+  // it. Half must have been free if the process before has ended in the same way, but in another command.
+  bool judge_memory(std::uint64_t step) {
+    const MemoryUse use = std::exchange(memory_, {});
+    const bool is_suspect = std::exchange(faulted_, 0) == 0 && stopped_cleanly_ == 0 && use.used > use.usable / 2;
+    const bool is_repeated =
+        std::exchange(was_suspect_, is_suspect) != 0 && (step != crash_step_ || shortage_.used != 0);
+    const bool lacked_memory = is_suspect && use.usable != 0 && (is_repeated || use.used > use.usable / 4 * 3);
+    if (lacked_memory || stopped_cleanly_ != 0 || is_running(step)) shortage_ = lacked_memory ? use : MemoryUse{};
+    return lacked_memory;
   }
   // The fences keep the compiler from moving the write of `step_` across the execution of the command.
   void advance() {
@@ -177,6 +205,10 @@ class ApplyRecord {
   std::uint64_t untracked_index_ = kUnknown;
   std::array<std::uint64_t, kNodeSlots> sent_index_{};
   std::uint64_t needs_snapshot_ = 0;
+  MemoryUse memory_;
+  MemoryUse shortage_;
+  std::uint32_t faulted_ = 0;
+  std::uint32_t was_suspect_ = 0;  // the previous process may have run out of memory
   search::IndexingRecord indexing_;
   ReadRecord reads_;
 };

@@ -17,10 +17,12 @@ enum class HaltWait : std::uint8_t {
   kSnapshot,  // another member has applied the entry, and its snapshot is being fetched
   kOperator,  // a client may have received the command's reply, so an operator must decide
   kUpgrade,   // a member's release, or feature-level-max, is below feature level 3
+  kMemory,    // this node runs out of memory, for which no single command is to blame
 };
 
 [[nodiscard]] inline std::string_view name_of(HaltWait wait) {
-  constexpr std::array<std::string_view, 6> kNames{"nothing", "leader", "members", "snapshot", "operator", "upgrade"};
+  constexpr std::array<std::string_view, 7> kNames{"nothing",  "leader",  "members", "snapshot",
+                                                   "operator", "upgrade", "memory"};
   return kNames[static_cast<std::size_t>(wait)];
 }
 
@@ -33,6 +35,7 @@ struct PoisonView {
   std::uint64_t last_skipped_index = 0;
   std::uint64_t refused = 0;  // skipped commands that are still refused when a client sends them again
   std::uint64_t refused_reads = 0;
+  std::uint64_t needed_memory = 0;  // if the previous process has run out of memory
 };
 
 }  // namespace redraft::replica::local

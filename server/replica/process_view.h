@@ -22,7 +22,7 @@ struct ProcessView {
   std::string allocator = "libc";
   std::uint64_t resident_bytes = 0;
   std::uint64_t system_memory_bytes = 0;
-  std::uint64_t usable_memory_bytes = 0;  // the machine's memory, or the limit of the control group if that is lower
+  std::uint64_t usable_memory_bytes = 0;  // the machine's memory, or a lower limit of the control group or of ulimit
   std::uint64_t allocator_allocated_bytes = 0;
   std::uint64_t user_cpu_us = 0;
   std::uint64_t system_cpu_us = 0;

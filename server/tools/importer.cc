@@ -40,6 +40,9 @@ FreeSpace free_space_in(const std::string& info) {
   if (memory_max != 0 && info.find("maxmemory_policy:noeviction") != std::string::npos) {
     space.memory = memory_max - std::min(memory_max, number("used_memory_dataset"));
   }
+  if (const std::uint64_t usable = number("raft_usable_memory_bytes"); usable != 0) {
+    space.memory = std::min(space.memory.value_or(usable), usable - std::min(usable, number("used_memory_dataset")));
+  }
   if (const std::uint64_t disk = number("raft_disk_free_bytes"); disk != 0) space.disk = disk;
   return space;
 }
@@ -198,7 +201,8 @@ Status Importer::check_room(std::uint64_t bytes) {
                              "Nothing was imported",
                              bytes >> 20, room >> 20, limit)};
   };
-  if (space.memory && bytes > *space.memory) return refuse(*space.memory, "below maxmemory");
+  if (space.memory && bytes > *space.memory)
+    return refuse(*space.memory, "below maxmemory or the memory of its machine");
   if (space.disk && bytes > *space.disk) return refuse(*space.disk, "on disk");
   return Done{};
 }

@@ -50,6 +50,32 @@ TEST(ApplyRecord, AllowsOneMoreTryAfterACleanStopButNotAfterAKill) {
   EXPECT_EQ(record.crashes(), 1U);
 }
 
+// Ends the process in the first command of an entry, with this percentage of the memory in use, and begins the next.
+void die_and_restart(ApplyRecord& record, std::uint64_t next_boot, std::uint64_t index, std::uint64_t percent) {
+  record.note_memory({.used = percent, .usable = 100});
+  record.begin_entry(index);
+  record.begin_command();
+  record.begin_process(42, next_boot);
+}
+
+TEST(ApplyRecord, BlamesACommandOnlyIfItHadMemory) {
+  ApplyRecord record;
+  record.begin_process(42, 1);
+  die_and_restart(record, 2, 7, 60);
+  die_and_restart(record, 3, 7, 60);
+  EXPECT_EQ(record.shortage().used, 0U);
+  die_and_restart(record, 4, 8, 60);
+  EXPECT_EQ(record.shortage().used, 60U);
+  die_and_restart(record, 5, 9, 10);
+  EXPECT_EQ(record.shortage().used, 0U);
+  die_and_restart(record, 6, 10, 90);
+  EXPECT_EQ(record.shortage().used, 90U);
+  EXPECT_EQ(record.crashes(), 2U);
+  record.note_fault();
+  die_and_restart(record, 7, 11, 90);
+  EXPECT_EQ(record.shortage().used, 0U);
+}
+
 TEST(ApplyRecord, DistrustsWhatAProcessWithoutTheRecordMayHaveApplied) {
   ApplyRecord record = record_after_crash(1);
   record.begin_process(42, 3);  // boot 2 ran an older release, which did not update the record

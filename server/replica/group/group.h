@@ -14,6 +14,7 @@
 #include "server/replica/group/consistency_check.h"
 #include "server/replica/group/logged_clock.h"
 #include "server/replica/group/logical_clock.h"
+#include "server/replica/group/machine_memory.h"
 #include "server/replica/group/memory_limiter.h"
 #include "server/replica/group/pipeline.h"
 #include "server/replica/group/poison_recovery.h"
@@ -97,10 +98,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void serve_archive();
   // Returns the feature level for the next entry: the highest one that every member supports.
   [[nodiscard]] std::uint8_t feature_level() const override;
-  // Returns the status that this node sends to its peers. Memory and disk usage are from the last `sample_process`.
+  // Returns the status that this node sends to its peers. Memory and disk usage are from the last sample.
   [[nodiscard]] PeerStatus status();
-  void sample_process() { process_ = host_.process(); }
-  [[nodiscard]] std::uint16_t public_http_port() const { return process_.public_http_port; }
+  [[nodiscard]] MachineMemory& machine_memory() { return machine_memory_; }
+  [[nodiscard]] std::uint16_t public_http_port() const { return machine_memory_.process().public_http_port; }
   // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
   // `next_step_us` returns the time at which the group next has work. `work_is_left` returns true if it has work now.
@@ -323,7 +324,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   MemoryLimiter memory_{host_, settings_, state_, *this};
   ConsistencyCheck check_{host_, settings_, peers_, state_, log_};
   PoisonRecovery poison_{host_, peers_, state_, log_};
-  local::ProcessView process_;  // as of the last sample_process
+  MachineMemory machine_memory_{host_, state_};
   local::RecentPercentiles recent_commits_;
 
   bool feeding_ = false;

@@ -45,6 +45,7 @@ void PoisonRecovery::start(const raft::Restored& restored, bool diverged, Time n
               "This node crashed while updating a search index. After two crashes in the same value, the indexes that "
               "cover it are suspended, and their searches name the key");
   }
+  report_shortage();
   const auto [place, id] = record().crash();
   if (place.index <= state_.applied().value) record().forget_crashes();
   if (record().crashes() == 0) return;
@@ -55,6 +56,29 @@ void PoisonRecovery::start(const raft::Restored& restored, bool diverged, Time n
                         gives_up ? "It has crashed there repeatedly and will not retry the command"
                                  : "Retrying the command once"));
   if (gives_up && !halted()) halted_at_ = place;
+}
+
+// A node that has been given more memory tries again, even if it was not stopped cleanly.
+void PoisonRecovery::report_shortage() {
+  if (!lacks_memory()) return;
+  const std::uint64_t usable = record().shortage().usable;
+  if (host_.process().usable_memory_bytes > usable + usable / 8) {
+    record().forget_shortage();
+    return record().forget_crashes();
+  }
+  host_.log(LogLevel::kWarning, "The previous process has ended because " + explain_shortage());
+}
+
+// The sizing page advises twice the data, and the data have outgrown the machine.
+std::uint64_t PoisonRecovery::needed_memory() const {
+  return record().shortage().usable + record().shortage().used;
+}
+
+std::string PoisonRecovery::explain_shortage() const {
+  return fmt::format(
+      "it has run out of memory, with {} MB in use of the {} MB that its machine allows. No command is to blame, so "
+      "none is skipped. It needs at least {} MB: add memory, restart the node, and set maxmemory",
+      record().shortage().used >> 20, record().shortage().usable >> 20, (needed_memory() >> 20) + 1);
 }
 
 void PoisonRecovery::received(const raft::AppendEntries& append) {
@@ -196,6 +220,7 @@ HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   operator_may_skip_ = std::min(allowed_level, peers_.features(commands::kThirdLevel)) >= commands::kThirdLevel;
   if (!halted()) return HaltWait::kNothing;
   if (!members_past_halt(commands::kThirdLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
+  if (lacks_memory()) return HaltWait::kMemory;
   if (!operator_may_skip_) return HaltWait::kUpgrade;
   if (halted_entry() == nullptr) return HaltWait::kLeader;
   const HaltWait wait = assess_reports(*halted_entry());
@@ -296,8 +321,9 @@ HaltReport PoisonRecovery::own_report() const {
   if (const raft::Entry* entry = place.index != 0 ? halted_entry() : nullptr) {
     report.term = raft().term().value;
     report.halted_at = place;
-    report.may_have_completed =
-        record().may_have_completed(place, entry->term.value) || is_committed_part(*entry, place.position);
+    // The flag keeps a leader of any release from skipping the command by itself.
+    report.may_have_completed = record().may_have_completed(place, entry->term.value) ||
+                                is_committed_part(*entry, place.position) || lacks_memory();
     report.operator_confirmed = confirmed_ == halted_at_;
     report.recipients = record().recipients(halted_at_.index);
   }
@@ -369,7 +395,8 @@ local::PoisonView PoisonRecovery::view() const {
           .skipped = skipped.total(),
           .last_skipped_index = skipped.recent().empty() ? 0 : skipped.recent().back().decision.place.index,
           .refused = state_.store() == nullptr ? 0 : skipped.count_refused(state_.store()->clock_ms()),
-          .refused_reads = reads_.count_refused()};
+          .refused_reads = reads_.count_refused(),
+          .needed_memory = needed_memory()};
 }
 
 std::string PoisonRecovery::explain() const {
@@ -394,6 +421,8 @@ std::string PoisonRecovery::explain() const {
       return cause +
              "That command may have been acknowledged, so it is not skipped automatically. Remove the cause "
              "and restart the nodes, or see CLUSTER POISON SHOW";
+    case HaltWait::kMemory:
+      return explain_shortage();
     case HaltWait::kUpgrade:
       return cause + "Recovery needs feature level 3: upgrade all members, and unset feature-level-max";
     case HaltWait::kLeader:

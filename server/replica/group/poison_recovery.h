@@ -100,6 +100,10 @@ class PoisonRecovery {
   [[nodiscard]] std::string_view halted_command() const;
   [[nodiscard]] bool is_committed_part(const raft::Entry& entry, std::uint64_t position) const;
   [[nodiscard]] bool halted_by_crash() const { return halted() && diverged_at_ == 0 && !halted_for_snapshot_; }
+  [[nodiscard]] bool lacks_memory() const { return needed_memory() != 0; }
+  [[nodiscard]] std::uint64_t needed_memory() const;
+  [[nodiscard]] std::string explain_shortage() const;
+  void report_shortage();
   void update_halt();
   [[nodiscard]] bool no_member_sends_snapshots() const;
   void send_reads();

@@ -92,6 +92,7 @@ void Info::raft() {
   number("raft_skipped_commands", poison.skipped);
   number("raft_last_skipped_index", poison.last_skipped_index);
   number("raft_refused_commands", poison.refused);
+  number("raft_needed_memory_bytes", poison.needed_memory);
   number("raft_refused_reads", poison.refused_reads);
   number("raft_proxy_sessions", view_.proxy_sessions);
   number("raft_proxy_session_bytes", view_.proxy_session_bytes);

@@ -65,7 +65,7 @@ void Node::advance(Time now) {
   group_.replicated_log().abandon_unsynced_repair(now_);
   peers_.advance(now_);
   if (group_.raft() == nullptr) return;
-  group_.sample_process();
+  group_.machine_memory().sample();
   member_.bootstrap_again_if_lost();
   group_.set_stopping(phase_ == Phase::kStopping);
   peers_.send_status(group_.status());

@@ -60,6 +60,10 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       memory_(memory),
       proxy_sessions_(proxy_sessions) {}
 
+[[gnu::noinline]] bool Writes::refuse_import(Session& session, const Command& command) {
+  return refusals_.refuse(session, &command, "OOM the leader lacks memory: " + group_.machine_memory().describe_shortage());
+}
+
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
   // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
   // requests are too many or may have large replies.
@@ -88,6 +92,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     backpressure_.hold_for_log(session);
     return false;
   }
+  if (id == CommandId::kRestore && !group_.machine_memory().admits(size)) return refuse_import(session, command);
   commands::MemoryDemand demand;
   if (group_.limits_memory()) {
     demand = id == CommandId::kTransaction ? session.transaction.demand : commands::memory_demand(command, arguments);

@@ -39,6 +39,8 @@ class Writes {
   [[nodiscard]] std::string_view error_for_parts() const;
 
  private:
+  bool refuse_import(Session& session, const commands::Command& command);
+
   Host& host_;
   Group& group_;
   StateMachine& state_;

@@ -71,6 +71,9 @@ LockChecks::Verdict LockChecks::admit_import(const ShardStep& request) {
             "CLUSTER POISON ALLOW there"};
   }
   if (!request.data.empty() && lacks_memory(request.data.size())) return {StepOutcome::kOutOfMemory};
+  if (!request.data.empty() && !group_.machine_memory().admits(request.data.size())) {
+    return {StepOutcome::kUnacceptable, "the target lacks memory: " + group_.machine_memory().describe_shortage()};
+  }
   return {};
 }
 
