@@ -51,7 +51,6 @@ class BestHits {
 
   // Returns false if a hit of this rank would be discarded.
   [[nodiscard]] bool admits(const Rank& rank) const { return !cutoff_ || order_(rank, cutoff_->mapped().rank); }
-  [[nodiscard]] bool has_cutoff() const { return cutoff_.has_value(); }
   // Returns the number of the best hit that was discarded, or infinity.
   [[nodiscard]] double cutoff_number() const {
     return cutoff_ ? cutoff_->mapped().rank.number : std::numeric_limits<double>::infinity();

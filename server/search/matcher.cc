@@ -133,7 +133,7 @@ class Matcher::State {
     if (sieve_ == nullptr) return test(*document, false);
     const Sieve::Verdict verdict = sieve_->verdict_of(id);
     if (!nearest_ && verdict.matches &&
-        sink_->counts_only(scoring_ ? scoring_->finish(verdict.score_max, *document) : 0)) {
+        sink_->counts_only(scoring_ ? scoring_->finish(verdict.score_max, *document) : 0, document->name())) {
       return hits_.insert(id);
     }
     test(*document, verdict.matches);

@@ -29,9 +29,9 @@ class HitSink {
   virtual ~HitSink() = default;
   // Returns the number of steps that the call took. A key is not added again before its earlier hit is removed.
   virtual std::size_t add(const Hit& hit) = 0;
-  // Offers a hit whose score is at most `score_max`. A sink that has no use for such a hit counts it as added, and
+  // Offers the hit of `key`, whose score is at most `score_max`. A sink that has no use for it counts it as added, and
   // returns true. Otherwise `add` follows.
-  [[nodiscard]] virtual bool counts_only(double /*score_max*/) { return false; }
+  [[nodiscard]] virtual bool counts_only(double /*score_max*/, std::string_view /*key*/) { return false; }
   // Withdraws a hit, because its key has changed or expired, or is no longer among the k nearest.
   virtual void remove(DocumentId id) = 0;
   // Returns true while the sink needs no more hits. The matcher is then done, although it has not tested all documents.

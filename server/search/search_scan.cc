@@ -88,9 +88,9 @@ class SearchScan final : public Scan, private HitSink {
     return work_.steps + 10;
   }
 
-  bool counts_only(double score_max) override {
+  bool counts_only(double score_max, std::string_view key) override {
     const bool is_by_score = command_.sort_by == SearchCommand::SortBy::kScore;
-    if (count_ > 0 && !(is_by_score && best_->has_cutoff() && score_max < best_->cutoff_number())) return false;
+    if (count_ > 0 && (!is_by_score || best_->admits({.number = score_max, .key = key}))) return false;
     ++total_;
     return true;
   }

@@ -16,6 +16,9 @@ constexpr std::size_t kPostingsPerStep = 8;
 constexpr std::size_t kPostingsPerSeek = 24;
 constexpr std::size_t kTestedCellsMax = 16;
 constexpr double kUnknownScore = 1e290;
+// The sieve rounds as the evaluator does, so that a tie is recognized. Only the terms of one clause are added in
+// another order, which this factor covers if there are more than two.
+constexpr double kRoundingMargin = 1 + 1e-11;
 
 // Returns true for the clauses that the sieve tests against each document, because that is cheap.
 bool is_tested(const Clause& clause) {
@@ -33,7 +36,8 @@ bool has_terms(const Clause& clause) {
 struct Sieve::Cursor {
   TermNumber term = 0;
   std::uint32_t fields = 0;
-  double rarity = 0;  // with the weight of the form
+  double rarity = 0;
+  double weight = 1;  // of the word's form
   std::size_t documents = 0;
   DocumentId next = 0;  // no posting lies between the window's start and this id
 };
@@ -47,6 +51,7 @@ struct Sieve::Node {
   std::vector<Cursor> cursors = {};
   std::vector<Node> children = {};
   std::size_t estimate = 0;
+  std::vector<std::vector<double>> operand_scores = {};  // of an intersection, in the order of the query
 };
 
 struct Sieve::Sifted {
@@ -67,6 +72,7 @@ Sieve::~Sieve() = default;
 Sieve::Node Sieve::make_node(const Clause& clause, bool scores) const {
   Node node{.clause = &clause, .scores = scores};
   if (clause.kind == Clause::Kind::kOptional && !scores) return node;
+  if (clause.kind == Clause::Kind::kAnd && scores) node.operand_scores.resize(clause.children.size());
   for (const Clause& child : clause.children) {
     node.children.push_back(make_node(child, scores && clause.kind != Clause::Kind::kNot));
   }
@@ -142,7 +148,7 @@ void Sieve::add_cursor(Node& leaf, const TermWalk::Found& found) {
   }
   if (leaf.scores) {
     cursor.rarity = scoring_->rarity(scoring_->documents_having(clause, *found.term));
-    if (found.form != nullptr) cursor.rarity *= found.form->weight;
+    if (found.form != nullptr) cursor.weight = found.form->weight;
   }
   leaf.cursors.push_back(cursor);
 }
@@ -203,9 +209,7 @@ bool Sieve::read(std::vector<DocumentId>& ids, std::size_t& steps) {
 Sieve::Verdict Sieve::verdict_of(DocumentId id) const {
   const Sifted& result = *sifted_[0];
   const std::size_t offset = id - first_;
-  // The margin covers the rounding of sums whose order differs from the evaluator's.
-  return {(result.certain[offset / 64] >> offset % 64 & 1) != 0,
-          root_->scores ? result.scores[offset] * (1 + 1e-11) : 0};
+  return {(result.certain[offset / 64] >> offset % 64 & 1) != 0, root_->scores ? result.scores[offset] : 0};
 }
 
 // Returns an id from `from` on, before which the node has no match.
@@ -269,10 +273,16 @@ void Sieve::sift_and(Node& node, const Bits& wanted, std::size_t depth) {
     }
     if (any == 0) return;
     if (!node.scores) continue;
-    const bool is_first = &child == node.children.data();
-    for_each(part.possible,
-             [&](std::size_t at) { result.scores[at] = part.scores[at] + (is_first ? 0 : result.scores[at]); });
+    std::vector<double>& scores =
+        node.operand_scores[static_cast<std::size_t>(child.clause - node.clause->children.data())];
+    scores.resize(window_ids_);
+    for_each(part.possible, [&](std::size_t at) { scores[at] = part.scores[at]; });
   }
+  if (!node.scores) return;
+  for_each(result.possible, [&](std::size_t at) {
+    result.scores[at] = 0;
+    for (const std::vector<double>& scores : node.operand_scores) result.scores[at] += scores[at];
+  });
 }
 
 void Sieve::sift_or(Node& node, const Bits& wanted, std::size_t depth) {
@@ -312,6 +322,7 @@ void Sieve::sift_modifier(Node& node, const Bits& wanted, std::size_t depth) {
 void Sieve::sift_terms(Node& node, const Bits& wanted, Sifted& result) {
   const Dictionary& dictionary = dictionary_of(*node.clause, index_);
   const bool only_first_scores = node.clause->kind == Clause::Kind::kText && !node.clause->is_word();
+  const double margin = node.cursors.size() > 2 ? kRoundingMargin : 1;
   std::size_t wanted_count = 0;
   for (std::size_t group = 0; group < groups_; ++group) {
     if (wanted[group] != 0) wanted_count += static_cast<std::size_t>(std::popcount(wanted[group]));
@@ -326,8 +337,9 @@ void Sieve::sift_terms(Node& node, const Bits& wanted, Sifted& result) {
       ++work_;
       if ((wanted[at / 64] & bit) == 0 || fields == 0) return;
       if (node.scores && !(only_first_scores && (result.certain[at / 64] & bit) != 0)) {
-        const double score = scoring_->term_score(cursor.rarity, posting.frequency, length_at(at));
-        result.scores[at] = (result.possible[at / 64] & bit) != 0 ? scoring_->unite(result.scores[at], score) : score;
+        const double score = cursor.weight * scoring_->term_score(cursor.rarity, posting.frequency, length_at(at));
+        const bool has_score = (result.possible[at / 64] & bit) != 0;
+        result.scores[at] = has_score ? scoring_->unite(result.scores[at], score) * margin : score;
         ++work_;
       }
       result.possible[at / 64] |= bit;

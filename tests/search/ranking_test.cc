@@ -97,6 +97,22 @@ TEST(Ranking, ReadsOnlyTheDocumentsThatCanReachThePage) {
   EXPECT_LT(rig.slices * 4, slices_for_all);
 }
 
+TEST(Ranking, ReadsFewOfTheDocumentsWithEqualScores) {
+  Rig rig("SCHEMA t TEXT");
+  std::string text = "walking one two three two";
+  for (std::size_t i = 0; i < 300; ++i) text += " padding";
+  for (std::size_t i = 0; i < 1000; ++i) rig.hset(key_number(i), {{"t", text}});
+  rig.hset("other", {{"t", "one three"}});
+  rig.steps = 100;
+  for (const char* query : {"walking", "one two three walking", "one|two|three", "(one two)=>{$weight:0.3} walk*"}) {
+    const std::string all = rig.search(query, "NOCONTENT LIMIT 0 1001 DIALECT 2");
+    const std::size_t slices_for_all = std::exchange(rig.slices, 0);
+    const std::string first = rig.search(query, "NOCONTENT LIMIT 0 3 DIALECT 2");
+    EXPECT_THAT(all, ::testing::StartsWith(first.substr(0, first.size() - 1)));
+    EXPECT_LT(rig.slices * 4, slices_for_all) << query;
+  }
+}
+
 TEST(Postings, AgreeWithAMap) {
   Random random(3);
   DocumentTable documents;
