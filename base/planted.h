@@ -25,8 +25,6 @@ enum class Bug : std::uint8_t {
   kLocalClock,              // pitfall G1
   kLocalRandom,             // pitfall G1
   kWatchAtProposal,
-  kNilWhenUnknown,          // docs/internals/decisions/0034-exact-watch.md
-  kWatchRestoredFromStart,
   kLeaderDigestAsTruth,     // architecture, section 6, "Audit"
   kRefusedAfterOverwrite,   // pitfall B10
   kCutAtBadChecksum,        // storage-faults row 2
@@ -75,6 +73,8 @@ enum class Bug : std::uint8_t {
   kOutcomeBeforeFinal,
   kReadResentAfterWrite,
   kRepliesWithoutBudget,
+  kWatchByPlace,
+  kWatchRestoredFromStart,
 };
 
 struct Name {
@@ -95,8 +95,6 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kLocalClock, "local-clock"},
     {Bug::kLocalRandom, "local-random"},
     {Bug::kWatchAtProposal, "watch-at-proposal"},
-    {Bug::kNilWhenUnknown, "nil-when-unknown"},
-    {Bug::kWatchRestoredFromStart, "watch-restored-from-start"},
     {Bug::kLeaderDigestAsTruth, "leader-digest-as-truth"},
     {Bug::kRefusedAfterOverwrite, "refused-after-overwrite"},
     {Bug::kCutAtBadChecksum, "cut-at-bad-checksum"},
@@ -143,6 +141,8 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kOutcomeBeforeFinal, "outcome-before-final"},
     {Bug::kReadResentAfterWrite, "read-resent-after-write"},
     {Bug::kRepliesWithoutBudget, "replies-without-budget"},
+    {Bug::kWatchByPlace, "watch-by-place"},
+    {Bug::kWatchRestoredFromStart, "watch-restored-from-start"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

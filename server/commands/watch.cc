@@ -42,7 +42,7 @@ void WatchCheck::add(const WatchedKey& seen, std::string_view key) {
 
 store::Change WatchCheck::finish() {
   if (change_ == store::Change::kYes) return change_;
-  if (planted::is(planted::Bug::kNilWhenUnknown) && change_ == store::Change::kUnknown) return store::Change::kYes;
+  if (planted::is(planted::Bug::kWatchByPlace) && !questions_.empty()) return store::Change::kYes;
   return std::max(change_, store_.change_history().answer(std::move(questions_)));
 }
 

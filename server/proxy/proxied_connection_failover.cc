@@ -106,8 +106,8 @@ void ProxiedConnection::lost() {
   for (Request& request : queue_) {
     // A request that seemed queued may have run, if its MULTI has failed.
     if (sent_is_stale_ && request.queued) request.in_doubt = request.recorded = true;
-    // Delivery is at most once, and PUBLISH counts only the receivers on one node in any case.
-    if (session_.active() && !request.queued && request.command->where == kForward) request.reply = ":0\r\n";
+    // The session has no record of a PUBLISH, which may have been delivered.
+    if (session_.active() && !request.queued && request.command->where == kForward) request.reply = kInDoubt;
   }
   leave_leader();
 }

@@ -6,7 +6,7 @@ endif()
 add_library(sim
   choreography.cc client.cc faults.cc history.cc members.cc mix.cc model.cc model_collections.cc network.cc node.cc
   node_disk.cc node_threads.cc observer.cc plan.cc poisoner.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
-  workloads.cc world.cc archive_check.cc archive_volume.cc node_clients.cc)
+  workloads.cc world.cc archive_check.cc archive_volume.cc node_clients.cc session_check.cc)
 target_link_libraries(sim PUBLIC replica proxied_connection fault_file_system PRIVATE warnings)
 set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have names in common
 

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "server/replica/host.h"
 #include "tests/sim/operation.h"
@@ -20,6 +21,9 @@ struct Record {
   std::uint32_t settled = 0;                  // how often the replay met its effect
   std::uint64_t watched_at = 0;               // WATCH: the model's count of changes at that place
   std::set<std::string> watched_absent = {};  // ... keys whose deadline had passed there, though no entry said so yet
+  bool deferred = false;                      // it is in the log, but the state machine has not run it
+  // If set, a proxy has replaced the connection's watched keys by those of these WATCH commands just before this one.
+  std::optional<std::vector<const Record*>> restored_watches = {};
 };
 
 // Every command that clients sent, by connection and by its place there. A connection is known to the clients by node
@@ -31,8 +35,8 @@ class Ledger {
   void opened(std::uint64_t node, std::uint64_t number, std::uint64_t member, std::uint64_t log_connection) {
     by_log_[{member, log_connection}] = &connections_[{node, number}];
   }
-  void sent(std::uint64_t node, std::uint64_t number, Operation operation) {
-    connections_[{node, number}].push_back({.operation = std::move(operation), .read = {}});
+  Record& sent(std::uint64_t node, std::uint64_t number, Operation operation) {
+    return connections_[{node, number}].emplace_back(Record{.operation = std::move(operation), .read = {}});
   }
   void answered(std::uint64_t node, std::uint64_t number, std::uint64_t place, std::uint64_t now_us,
                 const resp::Reply& reply) {

@@ -36,6 +36,9 @@ Aim aim_at(planted::Bug bug) {
       return Aim::kCrashes;
     case planted::Bug::kSnapshotWithoutReplies:
     case planted::Bug::kOutcomeBeforeFinal:
+    case planted::Bug::kRepliesWithoutBudget:
+    case planted::Bug::kWatchByPlace:
+    case planted::Bug::kWatchRestoredFromStart:
       return Aim::kProxies;
     default:
       return Aim::kAll;

@@ -30,6 +30,7 @@ void Proxy::client_connects(std::uint64_t token) {
   client_token_ = token;
   proxied_.emplace(proxy::ClientOrigin{.local = true});
   proxied_->set_retries_writes(retries_writes_);
+  watches_.clear();
   target_ = random_.below(nodes_.size());
   connect_later();
   watch_later();
@@ -77,6 +78,7 @@ void Proxy::disconnect() {
   requests_.clear();
   replies_.clear();
   awaited_.clear();
+  restored_watches_.reset();
 }
 
 void Proxy::watch_later() {
@@ -95,6 +97,7 @@ void Proxy::on_bytes(std::uint64_t token, std::string_view bytes) {
   note_replies(bytes);
   proxied_->set_time(schedule_.now_us() / 1000);
   proxied_->from_leader(bytes);
+  if (!proxied_->state().is_watching()) watches_.clear();
   settle();
 }
 
@@ -127,10 +130,13 @@ void Proxy::send(std::string bytes) {
     requests_.erase(0, parser.consumed());
     const std::string_view form = proxied_form(command);
     if (form == "SEEN" || form == "END") continue;  // they have no reply
-    const bool has_number = form != "SESSION" && form != "OUTCOME";
+    if (form == "RETRY") restored_watches_.emplace();
+    if (form == "WATCHES") restored_watches_ = watches_;
+    const bool has_number = form != "SESSION" && form != "OUTCOME" && form != "RETRY" && form != "WATCHES";
     awaited_.push_back(has_number ? Command() : command);
     if (!has_number) continue;
-    ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()});
+    ledger_.sent(target_ + 1, number_, {.command = command, .client = client_id_, .begin_us = schedule_.now_us()})
+        .restored_watches = std::exchange(restored_watches_, {});
   }
   Node& node = *nodes_[target_];
   const std::uint64_t delay_us = random_.between(node.client_delay_low_us, node.client_delay_high_us);
@@ -149,15 +155,31 @@ void Proxy::note_replies(std::string_view bytes) {
     replies_.erase(0, read.consumed);
     if (read.reply.type == resp::Reply::Type::kPush && read.reply.elements.at(0).text == replica::kProxyNote) continue;
     ensure(!awaited_.empty(), "a reply has a request");
+    if (read.reply.text == replica::kDeferred) {
+      note_deferral();
+      continue;
+    }
     const Command unnumbered = std::move(awaited_.front());
     awaited_.pop_front();
     if (unnumbered.empty()) {
       ledger_.answered(target_ + 1, number_, ++answered_, schedule_.now_us(), read.reply);
+      const Record* const record = ledger_.find(target_ + 1, number_, answered_);
+      if (record->operation.command[0] == "WATCH" && record->operation.fate == Fate::kDone) watches_.push_back(record);
     } else if (proxied_form(unnumbered) == "SESSION") {
       session_ = {target_ + 1, number_};
     } else if (read.reply.type == resp::Reply::Type::kArray) {
       note_outcome(std::stoull(unnumbered.back()), read.reply);
     }
+  }
+}
+
+// No unanswered request has run or will run, which the replay checks.
+void Proxy::note_deferral() {
+  for (const Command& unnumbered : std::exchange(awaited_, {})) {
+    ensure(unnumbered.empty(), "only requests of the client are withdrawn");
+    Operation& operation = ledger_.find(target_ + 1, number_, ++answered_)->operation;
+    operation.fate = Fate::kRefused;
+    operation.reply = reply::error(std::string(replica::kDeferred));
   }
 }
 

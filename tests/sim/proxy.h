@@ -43,6 +43,7 @@ class Proxy final : public ClientEnd {
   void settle();
   void send(std::string bytes);
   void note_replies(std::string_view bytes);
+  void note_deferral();
   void note_outcome(std::uint64_t confirmed, const resp::Reply& outcome);
 
   ClientEnd& client_;
@@ -56,6 +57,7 @@ class Proxy final : public ClientEnd {
   std::uint64_t client_token_ = 0;  // 0 if the client is not connected
   std::optional<proxy::ProxiedConnection> proxied_;
   SessionPlace session_;
+  std::vector<const Record*> watches_;  // the client's WATCH commands that are in force
 
   // The connection to a node.
   std::size_t target_ = 0;
@@ -66,6 +68,7 @@ class Proxy final : public ClientEnd {
   std::string replies_;   // incomplete replies, which are not in the ledger yet
   // One element for each unanswered request. It is empty if the request has a number, and is therefore in the ledger.
   std::deque<Command> awaited_;
+  std::optional<std::vector<const Record*>> restored_watches_;  // for the next request's record
   std::uint64_t answered_ = 0;
   bool heard_ = false;  // the node has sent data since the last check
 };

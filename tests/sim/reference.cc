@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "resp/writer.h"
 #include "server/commands/command.h"
+#include "server/commands/scripts.h"
 #include "server/scripting/sha1.h"
 
 namespace redraft::sim {
@@ -43,6 +44,17 @@ resp::Reply Reference::read(const Command& command, std::uint64_t clock_ms) {
   resp::Reply reply = run(command, {}, 0, clock_ms, false);
   static_cast<void>(store_.end_read());
   return reply;
+}
+
+void Reference::remember_script(std::string_view body) {
+  std::string output;
+  resp::Writer writer(output, resp::Writer::Protocol::kResp2);
+  Random random(0);
+  commands::Context context{store_, *this, *this, writer, random};
+  context.index = index_;
+  context.level = store_.feature_level();
+  context.applying = true;
+  commands::remember_script(context, body);
 }
 
 resp::Reply Reference::run(const Command& command, const commands::Origin& origin, std::uint64_t seed,

@@ -30,6 +30,8 @@ class Reference final : private commands::Surroundings, private store::Breather 
   // A write of the entry that was begun; `seed` is the entry's for this command.
   [[nodiscard]] resp::Reply apply(const Command& command, const commands::Origin& origin, std::uint64_t seed);
   [[nodiscard]] resp::Reply read(const Command& command, std::uint64_t clock_ms);
+  // Adds a script to the replicated cache without running it.
+  void remember_script(std::string_view body);
 
  private:
   [[nodiscard]] resp::Reply run(const Command& command, const commands::Origin& origin, std::uint64_t seed,

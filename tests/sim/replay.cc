@@ -5,6 +5,7 @@
 #include "resp/number.h"
 #include "server/commands/command.h"
 #include "server/commands/command_command.h"
+#include "server/commands/watch.h"
 #include "server/replica/state/session_marks.h"
 
 namespace redraft::sim {
@@ -23,6 +24,18 @@ bool is(const Command& command, std::string_view name) {
 
 bool ends_watch(const Command& command) {
   return is(command, "EXEC") || command == Command{"DISCARD"};
+}
+
+// Returns the WATCH commands that have run and are in force at an EXEC.
+std::vector<const Record*> watches_before(const Ledger::Connection& connection, std::size_t exec) {
+  std::vector<const Record*> watches;
+  for (std::size_t i = exec; i == exec || !ends_watch(connection[i].operation.command); --i) {
+    const Record& record = connection[i];
+    if (is(record.operation.command, "WATCH") && record.read) watches.push_back(&record);
+    if (record.restored_watches) std::ranges::copy(*record.restored_watches, std::back_inserter(watches));
+    if (record.restored_watches || i == 0) break;
+  }
+  return watches;
 }
 
 // A proxy's session logs such a read if a write follows it.
@@ -124,6 +137,7 @@ Verdict Replay::entry(std::uint64_t index, raft::EntryType type, std::string_vie
     if (!read) return "entry " + std::to_string(index) + " has no payload";
     if (read->header.clock_ms < clock_ms_) return "the logical clock goes back" + here();
     clock_ms_ = read->header.clock_ms;
+    level_ = read->header.feature_level;
     if (type == raft::EntryType::kTermStart) {
       waiters_.clear();
       fragments_.clear();
@@ -218,7 +232,7 @@ Verdict Replay::apply(replica::CommandHeader& header, Arguments& arguments, std:
   const bool same = !whole || (arguments.size() == sent.size() &&
                                std::equal(arguments.begin() + 1, arguments.end(), sent.begin() + 1));
   if (!same) return describe(*record) + " is another command in the log" + here();
-  if (!once.id.empty()) return execute_once(*record, once.id);
+  if (!once.id.empty() && !record->deferred) return execute_once(*record, once.id);
   return execute(node, header.connection, header.number);
 }
 
@@ -228,6 +242,9 @@ bool Replay::is_in_ended_session(replica::CommandHeader& header) const {
 }
 
 void Replay::end_session(std::uint64_t connection, const Arguments& arguments) {
+  if (arguments[0] == replica::session_change::kScript) {
+    return reference_.remember_script(arguments[1]);
+  }
   if (arguments[0] == replica::session_change::kReplies || number(arguments[1]) != term_) return;
   std::erase_if(waiters_, [connection](const Waiter& one) { return one.connection == connection; });
   if (arguments[0] == replica::session_change::kClose) {
@@ -272,6 +289,7 @@ Verdict Replay::execute(std::uint64_t node, std::uint64_t connection_number, std
   Ledger::Connection* connection = ledger_.find_logged(node, connection_number);
   Record* record = connection == nullptr ? nullptr : Ledger::at(*connection, place);
   if (record == nullptr) return "the log holds a command that nobody sent" + here();
+  if (record->deferred) return std::nullopt;
   const Command& command = record->operation.command;
   if (is(command, "BLPOP")) {
     const auto element = model_.pop_blocking(command, clock_ms_);
@@ -296,10 +314,11 @@ Verdict Replay::execute(std::uint64_t node, std::uint64_t connection_number, std
 resp::Reply Replay::run_transaction(Ledger::Connection& connection, std::size_t exec) {
   const Operation& operation = connection[exec].operation;
   const bool done = operation.fate == Fate::kDone;
-  if (watch_broken(connection, exec)) return reply::null_array();
-  // WATCH may see a change of another key in the same slot. Nobody knows then whether a transaction without an answer
-  // ran.
-  if (watch_collides(connection, exec)) {
+  const std::vector<const Record*> watches = watches_before(connection, exec);
+  if (operation.reply.text.ends_with(commands::kWatchLost)) return operation.reply;
+  if (watch_broken(watches)) return reply::null_array();
+  // Nobody knows then whether a transaction without an answer ran.
+  if (may_be_nil(watches, /*is_logged=*/!connection[exec].read)) {
     if (done && operation.reply.type == Type::kNullArray) return operation.reply;
     undecided_ = undecided_ || !done;
   }
@@ -318,27 +337,24 @@ resp::Reply Replay::run_transaction(Ledger::Connection& connection, std::size_t 
   return reply::array(std::move(replies));
 }
 
-bool Replay::watch_collides(const Ledger::Connection& connection, std::size_t exec) const {
-  for (std::size_t i = exec; i-- > 0 && !ends_watch(connection[i].operation.command);) {
-    const Command& command = connection[i].operation.command;
-    if (!is(command, "WATCH") || !connection[i].read) continue;
-    const std::set<std::string>& absent = connection[i].watched_absent;
-    const auto collides = [&](const std::string& key) { return colliding_.contains(key) || absent.contains(key); };
-    if (std::any_of(command.begin() + 1, command.end(), collides)) return true;
-  }
-  return false;
+// Below feature level 5, an entry takes a change of another key in the same place of the WATCH table for a change. The
+// model cannot tell the expiry of a key that WATCH has found expired from a later write.
+bool Replay::may_be_nil(const std::vector<const Record*>& watches, bool is_logged) {
+  return std::ranges::any_of(watches, [&](const Record* watch) {
+    const Command& command = watch->operation.command;
+    return std::any_of(command.begin() + 1, command.end(), [&](const std::string& key) {
+      if (is_logged && level_ < commands::kFifthLevel && colliding_.contains(key)) return true;
+      return watch->watched_absent.contains(key) && model_.changed(key, clock_ms_) > watch->watched_at;
+    });
+  });
 }
 
-// Something that the connection watches has changed since; only a WATCH that ran counts.
-bool Replay::watch_broken(Ledger::Connection& connection, std::size_t exec) {
-  for (std::size_t i = exec; i-- > 0;) {
-    const Record& record = connection[i];
-    const Command& command = record.operation.command;
-    if (ends_watch(command)) break;
-    if (!is(command, "WATCH") || !record.read) continue;
+bool Replay::watch_broken(const std::vector<const Record*>& watches) {
+  for (const Record* const watch : watches) {
+    const Command& command = watch->operation.command;
     for (std::size_t k = 1; k < command.size(); ++k) {
-      if (record.watched_absent.contains(command[k])) continue;  // its end is no change
-      if (model_.changed(command[k], clock_ms_) > record.watched_at) return true;
+      if (watch->watched_absent.contains(command[k])) continue;  // its end is no change
+      if (model_.changed(command[k], clock_ms_) > watch->watched_at) return true;
     }
   }
   return false;

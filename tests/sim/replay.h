@@ -75,8 +75,8 @@ class Replay {
   [[nodiscard]] Verdict unblock(const Arguments& arguments);
   [[nodiscard]] Verdict execute(std::uint64_t node, std::uint64_t connection, std::uint64_t number);
   [[nodiscard]] resp::Reply run_transaction(Ledger::Connection& connection, std::size_t exec);
-  [[nodiscard]] bool watch_collides(const Ledger::Connection& connection, std::size_t exec) const;
-  [[nodiscard]] bool watch_broken(Ledger::Connection& connection, std::size_t exec);
+  [[nodiscard]] bool may_be_nil(const std::vector<const Record*>& watches, bool is_logged);
+  [[nodiscard]] bool watch_broken(const std::vector<const Record*>& watches);
   [[nodiscard]] Verdict serve_waiters();
   // The operation took effect here and this is its only possible reply.
   [[nodiscard]] Verdict settle(Record& record, const resp::Reply& expected);
@@ -98,6 +98,7 @@ class Replay {
   std::set<std::string, std::less<>> refused_;
   std::set<std::uint64_t> closed_sessions_;  // the connections of the present term whose sessions are closed
   std::uint64_t term_ = 0;
+  std::uint8_t level_ = 1;
   std::uint64_t index_ = 0;
   std::uint64_t clock_ms_ = 0;
   std::uint64_t latest_begin_us_ = 0;  // of all operations so far

@@ -53,6 +53,10 @@ std::unique_ptr<Workload> make_workload(WorkloadKind kind, Schedule& schedule, c
       return std::make_unique<Retries>(schedule);
     case WorkloadKind::kLarge:
       return std::make_unique<Large>(schedule);
+    case WorkloadKind::kLargeReplies:
+      return std::make_unique<LargeReplies>(schedule);
+    case WorkloadKind::kUniqueJobs:
+      return std::make_unique<UniqueJobs>(schedule, options.store);
   }
   return nullptr;
 }

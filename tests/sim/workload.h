@@ -59,13 +59,18 @@ enum class WorkloadKind : std::uint8_t {
   kTypes,
   kRetries,
   kLarge,
+  kLargeReplies,
+  kUniqueJobs,
 };
+// The others are only in the plans for proxies.
 inline constexpr std::size_t kWorkloadCount = 13;
 
 struct WorkloadOptions {
   std::uint64_t seed = 0;
   // How much earlier than its time a key may go: what the nodes' clocks differ by.
   std::uint64_t early_expiry_us = 0;
+  // Returns the leader's store, or null.
+  std::function<const store::Store*()> store;
 };
 [[nodiscard]] std::unique_ptr<Workload> make_workload(WorkloadKind kind, Schedule& schedule,
                                                       const WorkloadOptions& options);

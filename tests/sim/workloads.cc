@@ -265,4 +265,68 @@ Verdict Large::verdict(const std::vector<resp::Reply>& finals) {
   return history_.check("large");
 }
 
+// ---- LargeReplies
+
+std::vector<Command> LargeReplies::set_up() {
+  Command push{"RPUSH", "replies:list"};
+  push.resize(20, std::string(1000, 'e'));
+  return {{"SET", "replies:large", std::string(150'000, 'l')}, std::move(push)};
+}
+
+void LargeReplies::step(Client& client, std::function<void()> done) {
+  constexpr std::uint64_t kRoundsPerLargeOne = 24;  // the ledger keeps every reply
+  Random& random = client.random();
+  const bool is_large = rounds_++ % kRoundsPerLargeOne == 0;
+  const Command increment{"INCR", "replies:count"};
+  const Command get_large{"GET", is_large ? "replies:large" : "replies:varies"};
+  std::vector<Command> commands;
+  for (std::uint64_t left = random.between(1, is_large ? 8 : 4); left > 0; --left) {
+    switch (random.below(is_large ? 8 : 5)) {
+      case 0:
+        commands.insert(commands.end(), {get_large, increment});
+        break;
+      case 1:
+        commands.push_back({"LRANGE", "replies:list", "0", "-1"});
+        break;
+      case 2:  // the read is short when it is logged, and may be long when it is applied
+        commands.push_back({"SET", "replies:varies", std::string(random.chance(1, 4) ? 17'000 : 10, 'v')});
+        commands.insert(commands.end(), {{"GET", "replies:varies"}, increment});
+        break;
+      case 3:
+        commands.insert(commands.end(), {{"GET", "replies:count"}, increment});
+        break;
+      default:
+        commands.insert(commands.end(), {{"MULTI"}, get_large, get_large, get_large, increment, {"EXEC"}});
+    }
+  }
+  client.run(std::move(commands), {.follow = false}, [this, done](const std::vector<Answer>& answers) {
+    for (const Answer& answer : answers) answered_ += answer.fate == Fate::kDone ? 1 : 0;
+    done();
+  });
+}
+
+// ---- UniqueJobs
+
+// Returns another key in the same place of the WATCH table, once the cluster has its hash seed.
+std::string UniqueJobs::neighbor_of(const std::string& key) {
+  const store::Store* const store = store_();
+  if (store == nullptr || neighbors_.contains(key)) return store == nullptr ? "job:other" : neighbors_.at(key);
+  const std::size_t place = store->watch_place(0, key);
+  std::string other = key + ":0";
+  for (std::uint64_t i = 1; store->watch_place(0, other) != place; ++i) other = key + ':' + std::to_string(i);
+  return neighbors_[key] = other;
+}
+
+void UniqueJobs::step(Client& client, std::function<void()> done) {
+  const std::string key = "job:" + std::to_string(client.id() % 2);
+  const Command unrelated{"INCR", neighbor_of(key)};
+  client.run({{"WATCH", key}, {"EXISTS", key}}, {.follow = false},
+             [this, &client, key, unrelated, done](const std::vector<Answer>& watched) {
+               if (!got(watched[0], Type::kSimple)) return done();
+               client.run({unrelated, {"MULTI"}, {"INCR", key}, {"EXEC"}},
+                          {.follow = false, .connection = client.connection()},
+                          [done](const std::vector<Answer>&) { done(); });
+             });
+}
+
 }  // namespace redraft::sim

@@ -214,4 +214,35 @@ class Large final : public Workload {
   std::uint64_t next_value_ = 0;
 };
 
+// Pipelines that mix writes with large replies and expensive reads. The replay and SessionCheck judge them.
+class LargeReplies final : public Workload {
+ public:
+  explicit LargeReplies(Schedule& schedule) : Workload(schedule) {}
+  std::string_view name() const override { return "large replies"; }
+  std::vector<Command> set_up() override;
+  void step(Client& client, std::function<void()> done) override;
+  std::vector<Command> final_reads() override { return {{"GET", "replies:count"}}; }
+  Verdict verdict(const std::vector<resp::Reply>&) override { return std::nullopt; }
+
+ private:
+  std::uint64_t rounds_ = 0;
+};
+
+// WATCH while other keys in the same place of the WATCH table change. The replay checks that each nil has a cause.
+class UniqueJobs final : public Workload {
+ public:
+  UniqueJobs(Schedule& schedule, std::function<const store::Store*()> store)
+      : Workload(schedule), store_(std::move(store)) {}
+  std::string_view name() const override { return "unique jobs"; }
+  void step(Client& client, std::function<void()> done) override;
+  std::vector<Command> final_reads() override { return {{"GET", "job:1"}}; }
+  Verdict verdict(const std::vector<resp::Reply>&) override { return std::nullopt; }
+
+ private:
+  [[nodiscard]] std::string neighbor_of(const std::string& key);
+
+  std::function<const store::Store*()> store_;
+  std::map<std::string, std::string> neighbors_;
+};
+
 }  // namespace redraft::sim

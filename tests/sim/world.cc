@@ -5,6 +5,7 @@
 #include "raft/raft.h"
 #include "tests/sim/archive_check.h"
 #include "tests/sim/replay.h"
+#include "tests/sim/session_check.h"
 
 namespace redraft::sim {
 namespace {
@@ -77,6 +78,7 @@ World::World(const Plan& plan)
   WorkloadOptions options;
   options.seed = random_.next();
   options.early_expiry_us = early_expiry_us(plan);
+  options.store = [this] { return leader() == nullptr ? nullptr : leader()->replica().store(); };
   for (const WorkloadKind kind : plan.workloads) workloads_.push_back(make_workload(kind, schedule_, options));
   if (std::ranges::none_of(workloads_, &Workload::can_only_read)) return;
   for (std::uint64_t i = 0; i < plan.readers; ++i) {
@@ -439,6 +441,9 @@ void World::stay_calm() {
 // Every reply fits the one order of the log, over all keys.
 void World::check_order() {
   const store::Store& store = *leader()->replica().store();
+  if (Verdict broken = plan_.proxied ? SessionCheck(ledger_).run(observer.entries()) : std::nullopt) {
+    return break_off(*broken);
+  }
   Replay replay(ledger_, [&store](std::string_view key) { return store.watch_place(0, key); });
   for (const Observer::Committed& entry : observer.entries()) replay.look_ahead(entry.type, entry.payload);
   std::uint64_t index = 0;
