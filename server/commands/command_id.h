@@ -115,6 +115,7 @@ enum class CommandId : std::uint16_t {
   kReplconf = 344,
   kReplicaof = 345,
   kReset = 346,
+  kRestore = 347,
   kScan = 356,
   kScriptFlush = 361,
   kScriptLoad = 364,

@@ -17,7 +17,7 @@ using commands::CommandId;
 using enum commands::Where;
 
 constexpr std::uint64_t kRouterWait_ms = 1000;
-constexpr std::uint64_t kBlockedAfter_ms = 1000;  // the leader does not report that WAIT has blocked
+constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
@@ -40,7 +40,7 @@ bool ProxiedConnection::must_stay_writable() const {
   if (!session_.may_defer() || queue_.empty()) return false;
   if (!commands::may_block(*queue_.front().command) || queue_.front().queued) return true;
   const bool is_last = queue_.size() == 1 && parsed_ == requests_.size();
-  return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kBlockedAfter_ms;
+  return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kSurelyBlocked_ms;
 }
 
 // The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
@@ -78,9 +78,10 @@ bool ProxiedConnection::ends_with_leader() const {
   // A request that seemed queued by MULTI may have run.
   const bool misjudged = sent_is_stale_ && !queue_.empty() && !session_.active();
   const bool reply_is_cut = passing_ || matcher_.incomplete();
-  const bool misses_messages =
-      answered_.subscribed() && (link_.backlog != Link::Backlog::kNone || session_.paused() || is_message(link_.partial));
-  return over_ || link_.raw || reply_is_cut || misses_messages || sent_all() || misjudged || std::ranges::any_of(queue_, shuts_down);
+  const bool misses_messages = answered_.subscribed() && (link_.backlog != Link::Backlog::kNone || session_.paused() ||
+                                                          is_message(link_.partial));
+  return over_ || link_.raw || reply_is_cut || misses_messages || sent_all() || misjudged ||
+         std::ranges::any_of(queue_, shuts_down);
 }
 
 bool ProxiedConnection::can_move() const {

@@ -28,6 +28,16 @@ class Refusals(unittest.TestCase):
             client.ask("HSET", "k", "t", "ισαισα")
             self.assertEqual(client.ask("FT.SEARCH", "i", "ισαισα", "LANGUAGE", "greek", "NOCONTENT"), [1, b"k"])
 
+    def test_errorstats_keeps_counting_new_codes(self):
+        with Cluster(1) as cluster, cluster.connect() as client:
+            for number in range(130):
+                client.call("FT.SEARCH", f"missing{number}", "*")
+                client.call("EVAL", f"return redis.error_reply('CODE{number} text')", 0)
+            client.call("EVALSHA", "0" * 40, 0)
+            errors = client.info("errorstats")
+            self.assertEqual((errors["errorstat_NOSCRIPT"], errors["errorstat_ERR"]), ("count=1", "count=130"))
+            self.assertLessEqual(len(errors), 128)
+
     def test_a_large_reply_is_refused_while_it_is_built(self):
         union = "$[" + ",".join(['"f"'] * 600) + "]"
         search = ("FT.SEARCH", "hashes", "*", "RETURN", *copies("f", 600))

@@ -56,9 +56,10 @@ class Duplex(io.RawIOBase):
 class Client(threading.Thread):
     """A pipeline is a list of steps. A step is a method that checks replies, and the commands that it sends."""
 
-    def __init__(self, connect, number, depth, user=False, maxmemory=False):
+    def __init__(self, connect, number, depth, user=False, maxmemory=False, loses_watches=False):
         super().__init__(daemon=True)
         self.rng, self.depth, self.user, self.maxmemory = random.Random(f"{SEED} {number}"), depth, user, maxmemory
+        self.loses_watches = loses_watches  # slots move, or a leader runs an earlier release
         self.number, self.model = number, Model(protocol=2 + number % 2)
         self.counters = [b"%d:counter%d" % (number, index) for index in range(3)]
         self.lists = [b"%d:list%d" % (number, index) for index in range(2)]
@@ -181,8 +182,8 @@ class Client(threading.Thread):
         if may_run_out_of_memory(words) and self.is_out_of_memory(value):
             return False
         self.seen["growing writes"] += may_run_out_of_memory(words)
-        # The one subscriber counts only while its node leads.
-        self.expect(value, self.model.run(words), *[1] * (words[0] == "PUBLISH"))
+        # The one subscriber counts only while its node leads. The session has no record of a PUBLISH.
+        self.expect(value, self.model.run(words), *[1, Error(b"INDOUBT")] * (words[0] == "PUBLISH"))
         return True
 
     def check_commands(self, commands):
@@ -208,7 +209,9 @@ class Client(threading.Thread):
             self.expect(value, Error(b"EXECABORT"))
         elif self.maxmemory and value in (OUT_OF_MEMORY, Error(b"EXECABORT")) and b"OOM" in self.recent[-1][1]:
             self.expect(any(map(may_run_out_of_memory, queued)), True)
-        elif changed or (watched and value is None):
+        elif watched and b"not known whether a watched key" in self.recent[-1][1]:
+            self.expect(self.loses_watches, True)
+        elif changed:
             self.expect(value, None)
         else:
             if not isinstance(value, list) or len(value) != len(queued):

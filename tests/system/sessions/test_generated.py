@@ -90,7 +90,7 @@ class Generated(unittest.TestCase):
         ask(cluster.leader(cluster.groups[0]), "ACL", "SETUSER", *USER)
         wait_for(lambda: all(b"app" in ask(node, "ACL", "USERS") for node in cluster.nodes), "user on all nodes")
         depths = DEPTHS if LONG else (400, *DEPTHS[2:])  # a pipeline across shards is slow
-        with Clients(lambda: Connection(home.proxy_port), depths, user=True) as clients:
+        with Clients(lambda: Connection(home.proxy_port), depths, user=True, loses_watches=True) as clients:
             for group, fault in zip(itertools.cycle(cluster.groups), [KILL, KILL, PAUSE, KILL, KILL] * REPEATS):
                 clients.resume()
                 for client in self.rng.sample(clients.all, 2):
@@ -114,7 +114,7 @@ class Generated(unittest.TestCase):
             return {int(raft_info(node)["raft_cluster_level"]) for node in cluster.nodes}
         upgrade(home, "--proxy-port", str(port))
         other_leader(cluster.nodes, home)
-        with Clients(lambda: Connection(port)) as clients:
+        with Clients(lambda: Connection(port), loses_watches=True) as clients:
             for node in others:
                 clients.advance()
                 self.assertEqual(levels(), {3})
