@@ -45,6 +45,11 @@ std::string allocator_report() {
   return report;
 }
 
+void share_main_arena() {
+  unsigned arena = 0;
+  if (mallctl != nullptr) mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena));
+}
+
 void free_memory_in_background() {
   bool on = true;
   if (mallctl != nullptr) mallctl("background_thread", nullptr, nullptr, &on, sizeof(on));

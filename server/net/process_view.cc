@@ -42,14 +42,14 @@ MappedBytes read_mapped_bytes() {
   return {pages.total * page, pages.resident * page, pages.data * page};
 }
 
-// Returns what `ulimit -d` or `-v` leaves for the heap. `counted` is the present use that the limit counts, which
-// includes the stacks of the threads.
-std::uint64_t heap_limit(int resource, std::uint64_t counted) {
+// Applies `ulimit -d` or `-v`. `counted` is the present use that the limit counts, which includes the threads' stacks.
+void apply_limit(int resource, std::uint64_t counted, replica::local::ProcessView& view) {
   rlimit limit{};
-  if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return UINT64_MAX;
-  const std::uint64_t heap = heap_address_space();
-  const std::uint64_t others = heap == 0 ? 0 : counted - std::min(counted, heap);
-  return limit.rlim_cur > others ? limit.rlim_cur - others : 1;
+  if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
+  const std::uint64_t left = limit.rlim_cur - std::min<std::uint64_t>(limit.rlim_cur, counted);
+  view.mappable_bytes = std::min(view.mappable_bytes, left);
+  view.usable_memory_bytes =
+      std::min(view.usable_memory_bytes, left + std::max(heap_address_space(), view.used_bytes()));
 }
 
 std::uint64_t to_microseconds(const timeval& time) {
@@ -70,8 +70,9 @@ replica::local::ProcessView read_process_view() {
   view.allocator_allocated_bytes = allocated_bytes();
   struct sysinfo system {};
   if (sysinfo(&system) == 0) view.system_memory_bytes = std::uint64_t{system.totalram} * system.mem_unit;
-  view.usable_memory_bytes = std::min({view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX),
-                                       heap_limit(RLIMIT_DATA, mapped.data), heap_limit(RLIMIT_AS, mapped.total)});
+  view.usable_memory_bytes = std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX));
+  apply_limit(RLIMIT_DATA, mapped.data, view);
+  apply_limit(RLIMIT_AS, mapped.total, view);
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
     view.user_cpu_us = to_microseconds(usage.ru_utime);

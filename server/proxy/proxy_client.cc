@@ -15,6 +15,7 @@ namespace {
 constexpr std::size_t kHeldMax = std::size_t{64} << 20;
 constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
 constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
+constexpr std::uint64_t kStalledMax_ms = 5'000;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
 WriteIds make_write_ids(uv_loop_t* loop) {
@@ -75,10 +76,15 @@ void ProxyClient::schedule() {
   if (!std::exchange(scheduled_, true)) upstream_.scheduled.push_back(this);
 }
 
+void ProxyClient::written(Stream&) {
+  unstalled_ms_ = uv_now(upstream_.loop);
+  schedule();
+}
+
 // An exception while handling one client's data closes that client and does not end the process.
 void ProxyClient::give_up(std::string_view why) {
   if (std::exchange(done_, true)) return;
-  say::warning("Closing a client of the proxy port after an internal error: {}", why);
+  say::warning("Closing a client of the proxy port after an error: {}", why);
 }
 
 // ---- Acting on the events
@@ -94,7 +100,7 @@ void ProxyClient::process() noexcept {
     for_each_link([](LeaderLink& link) { link.follow_leader(); });
     if (router_) router_->advance(now_ms);
     exchange();
-    done_ = over() && (client_gone_ || (to_client().empty() && !client_.writing()));
+    done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !client_.writing())));
     if (done_) for_each_link([](LeaderLink& link) { link.disconnect(); });
   } catch (const std::exception& error) {
     give_up(error.what());
@@ -137,11 +143,20 @@ void ProxyClient::exchange() {
     held += link.proxied().held();
   });
   ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
+  upstream_.unchecked_bytes += held - std::min(held, held_);
   upstream_.held += held - std::exchange(held_, held);
+  if (upstream_.unchecked_bytes >= Upstream::kBytesPerCheck) upstream_.check_memory();
+}
+
+// Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.
+bool ProxyClient::unread() const {
+  if (upstream_.lacks_memory && client_.writing()) return true;
+  return router_ ? router_->unread() : own_.proxied().unread();
 }
 
 bool ProxyClient::takes_requests() const {
-  const std::size_t unanswered_max = upstream_.held > kHeldMax ? kUnansweredMin : kUnansweredMax;
+  const std::size_t unanswered_max =
+      upstream_.held > kHeldMax || upstream_.lacks_memory ? kUnansweredMin : kUnansweredMax;
   if (client_ended_ || over()) return false;
   return !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max, upstream_.leader.has_value()));
 }
@@ -149,6 +164,9 @@ bool ProxyClient::takes_requests() const {
 void ProxyClient::advance(std::uint64_t now_ms) {
   schedule();
   if (client_.in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
+  // A client that writes its whole pipeline before it reads would wait for ever.
+  if (!upstream_.lacks_memory || !client_.writing() || takes_requests()) unstalled_ms_ = now_ms;
+  if (now_ms > unstalled_ms_ + kStalledMax_ms) give_up("it does not read its replies, and this node lacks memory");
   if (!done_ && !over()) for_each_link([now_ms](LeaderLink& link) { link.advance(now_ms); });
 }
 

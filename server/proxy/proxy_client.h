@@ -36,11 +36,11 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   void on_data(Stream& stream, std::string_view bytes) override;
   void ended(Stream& stream) override;
   void failed(Stream& stream) override;
-  void written(Stream&) override { schedule(); }
+  void written(Stream&) override;
 
   void schedule() override;
   void give_up(std::string_view why) override;
-  [[nodiscard]] bool unread() const override { return router_ ? router_->unread() : own_.proxied().unread(); }
+  [[nodiscard]] bool unread() const override;
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
 
@@ -64,6 +64,7 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   std::map<ShardId, std::unique_ptr<LeaderLink>> others_;
   std::unique_ptr<RequestRouter> router_;
   std::size_t held_ = 0;  // this client's share of upstream_.held
+  std::uint64_t unstalled_ms_ = 0;
   std::uint64_t began_ms_ = 0;
   bool scheduled_ = false;
   bool client_ended_ = false;  // the client will send no more input

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/net/connector.h"
+#include "server/net/process_view.h"
 #include "server/net/shared_settings.h"
 #include "server/proxy/link_proof.h"
 #include "server/proxy/shard_directory.h"
@@ -38,6 +39,14 @@ struct Upstream {
   std::span<char> scratch;
   std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
   std::size_t held = 0;               // bytes buffered by all clients
+  std::size_t unchecked_bytes = 0;    // by which their buffers have grown since `lacks_memory` was determined
+  bool lacks_memory = false;
+
+  static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
+  void check_memory() {
+    unchecked_bytes = 0;
+    lacks_memory = !net::read_process_view().has_room_for_buffer(held);
+  }
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   const net::SharedSettings& settings;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -23,6 +24,7 @@ struct ProcessView {
   std::uint64_t resident_bytes = 0;
   std::uint64_t system_memory_bytes = 0;
   std::uint64_t usable_memory_bytes = 0;  // the machine's memory, or a lower limit of the control group or of ulimit
+  std::uint64_t mappable_bytes = UINT64_MAX;  // the address space that ulimit leaves for new mappings
   std::uint64_t allocator_allocated_bytes = 0;
   std::uint64_t user_cpu_us = 0;
   std::uint64_t system_cpu_us = 0;
@@ -38,6 +40,25 @@ struct ProcessView {
   bool has_tls_client_port = false;
   std::string tls_reload_error;  // why changed certificate files could not be loaded
   std::string proxy_error;       // why the proxy port cannot serve new clients
+
+  [[nodiscard]] std::uint64_t used_bytes() const {
+    return allocator_allocated_bytes != 0 ? allocator_allocated_bytes : resident_bytes;
+  }
+  [[nodiscard]] std::uint64_t free_bytes() const {
+    return usable_memory_bytes - std::min(usable_memory_bytes, used_bytes());
+  }
+  // Returns true if the process can use that much more, and still keep a reserve for the log and for snapshots.
+  [[nodiscard]] bool has_room_for(std::uint64_t bytes) const {
+    return usable_memory_bytes == 0 || bytes + reserve_bytes() <= free_bytes();
+  }
+  // The same for a large buffer, which the allocator's free pieces may be too small for.
+  [[nodiscard]] bool has_room_for_buffer(std::uint64_t bytes) const {
+    return has_room_for(bytes) && bytes + reserve_bytes() <= mappable_bytes;
+  }
+  [[nodiscard]] std::uint64_t reserve_bytes() const {
+    constexpr std::uint64_t kReserveMin = std::uint64_t{64} << 20;
+    return std::min(std::max(usable_memory_bytes / 8, kReserveMin), usable_memory_bytes / 2);
+  }
 };
 
 }  // namespace redraft::replica::local

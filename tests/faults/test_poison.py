@@ -1,57 +1,19 @@
 """Commands that crash the nodes which apply them, with real processes that are restarted as a service manager would
 (docs/operate/poison-commands.md)."""
 
-import collections
 import contextlib
 import re
 import signal
-import threading
 import unittest
 import urllib.error
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, Proxied, free_ports, wait_for
 from damage import said, tool
+from faults.supervisor import Repeating, Supervisor
 from resp import Closed, Connection, command
 
 RECOVERY_BOUND = 120  # seconds; generous, for a busy machine
-# A node dies with the thread that started it, so that thread must outlive the supervisor.
-SPAWNER = ThreadPoolExecutor(1)
-
-
-class Repeating(threading.Thread):
-    """Calls step() until the `with` block ends."""
-
-    def __init__(self):
-        super().__init__(daemon=True)
-        self.over = threading.Event()
-
-    def run(self):
-        while not self.over.wait(0.01):
-            self.step()
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.over.set()
-        self.join()
-
-
-class Supervisor(Repeating):
-    """Starts each node again that has ended, and counts the exit statuses."""
-
-    def __init__(self, nodes):
-        super().__init__()
-        self.nodes, self.statuses = nodes, collections.Counter()
-
-    def step(self):
-        for node in self.nodes:
-            if not node.alive:
-                self.statuses[node.process.returncode] += 1
-                SPAWNER.submit(node.start).result()
 
 
 class Writer(Repeating):

@@ -7,7 +7,8 @@ import unittest
 from cluster import Cluster, Proxied, wait_for
 from damage import said
 from resp import Connection, command
-from test_poison import RECOVERY_BOUND, Supervisor, raft_info
+from faults.supervisor import Supervisor
+from test_poison import RECOVERY_BOUND, raft_info
 
 
 def through_proxy(node, requests):

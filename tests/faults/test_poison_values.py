@@ -6,7 +6,8 @@ import unittest
 from cluster import BUILD, Cluster, wait_for
 from damage import said
 from resp import Closed
-from test_poison import RECOVERY_BOUND, Supervisor, raft_info, send_poison
+from faults.supervisor import Supervisor
+from test_poison import RECOVERY_BOUND, raft_info, send_poison
 
 BUGGY = {"LD_PRELOAD": str(BUILD / "libcrashing_stemmer.so")}
 CREATE = ("FT.CREATE", "words", "SCHEMA", "body", "TEXT")

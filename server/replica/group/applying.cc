@@ -96,7 +96,7 @@ void Group::apply_commands(const raft::Entry& entry) {
   if (planted::is(planted::Bug::kLocalClock)) payload->header.clock_ms = now_.wall_ms;
   if (planted::is(planted::Bug::kLocalRandom)) payload->header.seed += self_.node;
   const std::uint64_t changes_before = state_.store()->change_count();
-  machine_memory_.before_entry(entry.payload.size());
+  machine_memory_.note_growth(entry.payload.size());
   StateMachine::Effects& effects = state_.apply(entry, &*payload, poison_.skips_in(entry));
   for (StateMachine::Effects::Skipped& skipped : effects.skipped) poison_.skipped(std::move(skipped));
   statistics_.changes_since_save += state_.store()->change_count() - changes_before;

@@ -171,6 +171,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   std::uint64_t want_entry(SessionId reader) { return pipeline_.want_entry(reader); }
   // Returns the batch number up to which all of this node's batches are applied or lost.
   [[nodiscard]] std::uint64_t resolved_batch() const { return resolved_batch_; }
+  [[nodiscard]] std::size_t unapplied_bytes() const { return pipeline_.open_size() + pipeline_.in_flight_bytes(); }
   [[nodiscard]] bool room_for(std::size_t size) const;
   [[nodiscard]] bool may_close() const override;
   [[nodiscard]] bool takes_writes() const { return log_.takes_writes(); }

@@ -7,13 +7,13 @@
 namespace redraft::replica {
 namespace {
 
-// An import leaves this much free, or an eighth of a large machine, for the log, snapshots and the imports in flight.
-constexpr std::uint64_t kImportReserve = std::uint64_t{64} << 20;
 // A request is copied on its way through the log, and its keys take more memory than their serialized form.
 constexpr std::uint64_t kMemoryPerImportedByte = 4;
+constexpr std::uint64_t kCompressionRatioMax = 128;  // of LZF
 // The next sample is due when this fraction of the free memory may have been used.
 constexpr std::uint64_t kSamplesPerFreeMemory = 16;
 constexpr std::uint64_t kBytesPerSampleMin = std::uint64_t{256} << 10;
+constexpr std::uint64_t kBytesPerSampleMax = std::uint64_t{16} << 20;  // the limit may have been lowered
 
 }  // namespace
 
@@ -21,37 +21,31 @@ void MachineMemory::sample() {
   process_ = host_.process();
   sampled_data_ = state_.store() == nullptr ? 0 : state_.store()->used_memory();
   new_bytes_ = 0;
-  // The fragments of a command are that command's use of memory.
-  if (state_.fragments().all().empty()) state_.record().note_memory({used(), process_.usable_memory_bytes});
+  // The record is to have the use before a command, and before the first of its fragments.
+  if (state_.fragments().all().empty() && !state_.record().running()) {
+    state_.record().note_memory({process_.used_bytes(), process_.usable_memory_bytes});
+  }
 }
 
-std::uint64_t MachineMemory::used() const {
-  return process_.allocator_allocated_bytes != 0 ? process_.allocator_allocated_bytes : process_.resident_bytes;
-}
-
-std::uint64_t MachineMemory::free() const {
-  return process_.usable_memory_bytes - std::min(process_.usable_memory_bytes, used());
-}
-
-bool MachineMemory::is_sample_due(std::uint64_t bytes) {
+void MachineMemory::note_growth(std::uint64_t bytes) {
   new_bytes_ += bytes;
-  const std::uint64_t growth = std::max(state_.store()->used_memory(), sampled_data_) - sampled_data_;
-  return new_bytes_ + growth > std::max(free() / kSamplesPerFreeMemory, kBytesPerSampleMin);
-}
-
-void MachineMemory::before_entry(std::uint64_t bytes) {
-  if (is_sample_due(bytes)) sample();
+  const std::uint64_t data = state_.store() == nullptr ? 0 : state_.store()->used_memory();
+  const std::uint64_t growth = new_bytes_ + std::max(data, sampled_data_) - sampled_data_;
+  if (growth > std::clamp(process_.free_bytes() / kSamplesPerFreeMemory, kBytesPerSampleMin, kBytesPerSampleMax))
+    sample();
 }
 
 bool MachineMemory::admits(std::uint64_t bytes) {
-  const std::uint64_t needed = bytes * kMemoryPerImportedByte;
-  if (is_sample_due(needed) && !state_.record().running()) sample();
-  const std::uint64_t usable = process_.usable_memory_bytes;
-  return usable == 0 || needed + std::min(std::max(usable / 8, kImportReserve), usable / 2) <= free();
+  note_growth(bytes * kCompressionRatioMax);
+  return process_.has_room_for(bytes * kMemoryPerImportedByte);
+}
+
+bool MachineMemory::admits_compressed(std::uint64_t bytes) const {
+  return process_.has_room_for(bytes * kCompressionRatioMax);
 }
 
 std::string MachineMemory::describe_shortage() const {
-  return fmt::format("it uses {} MB of the {} MB that its machine allows", used() >> 20,
+  return fmt::format("it uses {} MB of the {} MB that its machine allows", process_.used_bytes() >> 20,
                      process_.usable_memory_bytes >> 20);
 }
 

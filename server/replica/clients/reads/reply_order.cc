@@ -1,5 +1,7 @@
 #include "server/replica/clients/reads/reply_order.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <cstddef>
 #include <optional>
@@ -133,6 +135,15 @@ void ReplyOrder::answer_before_write(Session& session) {
 
 bool ReplyOrder::read_awaits_write(const Session& session) {
   return session.proxy.active && session.writes.pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
+}
+
+void ReplyOrder::close_if_out_of_memory(Session& session) {
+  if (session.pending.size() < 2 || session.pending.back().silent || !backpressure_.lacks_memory_for(session)) return;
+  host_.log(LogLevel::kWarning,
+            fmt::format("Closing client id={} addr={}: this node lacks memory for its replies, since {}", session.id(),
+                        session.address().peer, group_.machine_memory().describe_shortage()));
+  for (std::size_t i = 1; i < session.pending.size(); ++i) session.pending[i].silent = true;
+  closer_.kill(session);
 }
 
 }  // namespace redraft::replica

@@ -168,6 +168,9 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
     output_.commit_replied(session, serving_.begin);
   }
   output_.end_reply(session, head.silent, serving_.begin);
+  if (session.traffic.recent_reply() > Session::kUnsentMin) [[unlikely]] {
+    reply_order_.close_if_out_of_memory(session);
+  }
   pushes_.end_command();
   // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.
   const std::uint64_t token = ran.earlier_index != 0 ? ran.earlier_index : state_.token();

@@ -19,6 +19,8 @@ namespace {
 // A client's next write waits while the client has this many unanswered requests, because growing the queue of pending
 // requests copies all of them.
 constexpr std::size_t kPendingMax = 32768;
+// A new connection may have this many unanswered requests.
+constexpr std::size_t kFewRequests = 16;
 
 constexpr std::string_view kDivergedError =
     "MISCONF The nodes' copies of the data differ and no majority agrees: see their logs";
@@ -27,12 +29,20 @@ constexpr std::string_view kDivergedError =
 // The reason is that applying a write answers it and all reads before it, even if the client is not reading its socket.
 // The estimate is based on the connection's recent replies; a new connection is assumed to have large ones.
 bool expects_large_replies(const Session& session) {
-  constexpr std::size_t kFew = 16;
   constexpr std::size_t kSmall = 64;  // bytes
   const std::size_t asked = session.pending.size();
-  if (asked < kFew) return false;
-  if (session.traffic.commands() < asked + kFew) return true;
+  if (asked >= kFewRequests && session.traffic.commands() < asked + kFewRequests) return true;
   return session.traffic.recent_reply() > kSmall && session.traffic.recent_reply() * asked > Backpressure::kUnsentMax;
+}
+
+// A new connection has no recent replies, so the strings that its first requests name stand for them.
+[[gnu::noinline]] void guess_reply(const store::Store& store, Session& session, const Command& command,
+                                   std::span<const std::string_view> arguments) {
+  if (command.range.first != 1 || arguments.size() < 2 || session.db >= store.database_count()) return;
+  const store::Key* const key = store.peek(session.db, arguments[1]);
+  if (key != nullptr && key->is_string() && key->string_size() > session.traffic.recent_reply()) {
+    session.traffic.replied(key->string_size());
+  }
 }
 
 // Marks the entry of a proxied client's script or transaction, so that every node refuses the same calls.
@@ -60,13 +70,21 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       memory_(memory),
       proxy_sessions_(proxy_sessions) {}
 
-[[gnu::noinline]] bool Writes::refuse_import(Session& session, const Command& command) {
-  return refusals_.refuse(session, &command, "OOM the leader lacks memory: " + group_.machine_memory().describe_shortage());
+// Returns what `propose` returns, unless the RESTORE may be logged.
+[[gnu::noinline]] std::optional<bool> Writes::check_import(Session& session, const Command& command, std::size_t size) {
+  MachineMemory& memory = group_.machine_memory();
+  if (!session.pending.empty() && !memory.admits_compressed(group_.unapplied_bytes() + size)) {
+    session.hold(Hold::kOrder);
+    return false;
+  }
+  if (memory.admits(size)) return std::nullopt;
+  return refusals_.refuse(session, &command, "OOM the leader lacks memory: " + memory.describe_shortage());
 }
 
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
   // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
   // requests are too many or may have large replies.
+  if (session.traffic.commands() < kFewRequests) guess_reply(*state_.store(), session, command, arguments);
   const bool in_session = session.proxy.session != nullptr;
   const bool defers = in_session && session.proxy.session->needs_confirmation_before(session.command_number);
   if (session.writes.undecided != 0 || expects_large_replies(session) || session.pending.size() >= kPendingMax ||
@@ -92,7 +110,9 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     backpressure_.hold_for_log(session);
     return false;
   }
-  if (id == CommandId::kRestore && !group_.machine_memory().admits(size)) return refuse_import(session, command);
+  if (id == CommandId::kRestore) {
+    if (const std::optional<bool> consumed = check_import(session, command, size)) return *consumed;
+  }
   commands::MemoryDemand demand;
   if (group_.limits_memory()) {
     demand = id == CommandId::kTransaction ? session.transaction.demand : commands::memory_demand(command, arguments);

@@ -39,7 +39,7 @@ class Writes {
   [[nodiscard]] std::string_view error_for_parts() const;
 
  private:
-  bool refuse_import(Session& session, const commands::Command& command);
+  std::optional<bool> check_import(Session& session, const commands::Command& command, std::size_t size);
 
   Host& host_;
   Group& group_;
