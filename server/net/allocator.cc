@@ -8,6 +8,12 @@ extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size,
 extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argument, const char* options)
     __attribute__((weak));
 
+// All threads and sizes share one arena. Otherwise the space that the clients' buffers once needed is lost to the data,
+// and a node with a memory limit fails long before it has used that much.
+extern "C" {
+const char* malloc_conf = "narenas:1,oversize_threshold:0";
+}
+
 namespace redraft::net {
 namespace {
 
@@ -43,11 +49,6 @@ std::string allocator_report() {
   const auto append = [](void* to, const char* text) noexcept { static_cast<std::string*>(to)->append(text); };
   if (malloc_stats_print != nullptr) malloc_stats_print(append, &report, nullptr);
   return report;
-}
-
-void share_main_arena() {
-  unsigned arena = 0;
-  if (mallctl != nullptr) mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena));
 }
 
 void free_memory_in_background() {

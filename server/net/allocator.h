@@ -19,10 +19,6 @@ namespace redraft::net {
 // Returns jemalloc's report for MEMORY MALLOC-STATS, or an empty string without jemalloc.
 [[nodiscard]] std::string allocator_report();
 
-// Makes this thread allocate from the main thread's arena. Otherwise the address space that its buffers once needed would
-// be lost to the data.
-void share_main_arena();
-
 // Starts jemalloc's background thread, which returns freed memory to the system. Without that thread, jemalloc returns
 // memory only during allocations, so a node that installed a snapshot and then went idle would keep the memory of its
 // old data. Call this after the process's last fork.

@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "base/hex.h"
-#include "server/net/allocator.h"
 #include "server/net/doorbell.h"
 #include "server/net/entropy.h"
 #include "server/net/listener.h"
@@ -144,10 +143,7 @@ bool ProxyPort::Thread::start() {
       ticks_.get(), [](uv_timer_t* timer) { static_cast<Thread*>(timer->data)->tick(); }, 0, kTick_ms);
   uv_prepare_start(turn_end_.get(), [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->process(); });
   try {
-    thread_ = std::thread([this] {
-      net::share_main_arena();
-      uv_run(loop_.get(), UV_RUN_DEFAULT);
-    });
+    thread_ = std::thread([this] { uv_run(loop_.get(), UV_RUN_DEFAULT); });
   } catch (const std::system_error&) {
     return false;
   }
