@@ -41,8 +41,9 @@ Change ChangeHistory::answer(std::vector<Question> questions) const {
       index = word >> 1;
       continue;
     }
-    for (const Question& question : std::ranges::equal_range(questions, word, {}, &Question::hash)) {
-      if (index > question.index) in_entry = std::max(in_entry, question.result);
+    auto question = std::ranges::lower_bound(questions, word, {}, &Question::hash);
+    for (; question != questions.end() && question->hash == word; ++question) {
+      if (index > question->index) in_entry = std::max(in_entry, question->result);
     }
   }
   return index > earliest ? std::max(result, Change::kUnknown) : result;
