@@ -37,16 +37,10 @@ struct KnownLeader {
 struct Upstream {
   uv_loop_t* loop;
   std::span<char> scratch;
-  std::string node;                   // this node's own socket for proxied clients (net::Listener::own_threads)
-  std::size_t held = 0;               // bytes buffered by all clients
-  std::size_t unchecked_bytes = 0;    // by which their buffers have grown since `lacks_memory` was determined
+  std::string node;                 // this node's own socket for proxied clients (net::Listener::own_threads)
+  std::size_t held = 0;             // bytes buffered by all clients
+  std::size_t unchecked_bytes = 0;  // by which their buffers have grown since `lacks_memory` was determined
   bool lacks_memory = false;
-
-  static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
-  void check_memory() {
-    unchecked_bytes = 0;
-    lacks_memory = !net::read_process_view().has_room_for_buffer(held);
-  }
   std::optional<KnownLeader> leader;  // unset while this node knows no leader
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   const net::SharedSettings& settings;
@@ -60,6 +54,12 @@ struct Upstream {
   bool note_mismatch(const LinkProof& proof, const std::string& address) {
     if (!proof.mismatch().empty()) mismatches.insert({proof.expected(), address, std::string(proof.mismatch())});
     return !proof.mismatch().empty();
+  }
+
+  static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
+  void check_memory() {
+    unchecked_bytes = 0;
+    lacks_memory = !net::read_process_view().has_room_for_buffer(held);
   }
 };
 
