@@ -79,8 +79,8 @@ class Run:
             token = self.connections[actor].read()
             if token.startswith(b"-INDOUBT "):
                 self.outcome = "in doubt"
-            elif step.text == "EXEC" and token in (b"*-1", b"_") and token != expected and self.watched_before():
-                self.outcome = "watch broken"
+            elif step.text == "EXEC" and b"not known whether a watched key" in token and self.watched_before():
+                self.outcome = "watch lost"
             elif previous != b"$version" and not self.matches(step, expected, token):
                 difference = f"step {self.checked - 1} got {token} instead of {expected}"
                 # The proxy itself confirms the commands before an EXEC whose reply was lost with the leader.
@@ -210,12 +210,11 @@ class GeneratedScripts(unittest.TestCase):
         print(f"    {dict(outcomes)}")
         self.assertGreater(outcomes["as Redis"], unchanged_min * outcomes.total())
 
-    # Watched keys share the slots of a table, so a write to another key may break a watch in a transfer, too.
     def test_a_planned_transfer_at_every_position(self):
-        self.expect(False, ("closed", "watch broken"), 0.9)
+        self.expect(False, ("closed",), 0.9)
 
     def test_a_crash_at_every_position(self):
-        self.expect(True, ("closed", "watch broken", "in doubt"), 0.5)
+        self.expect(True, ("closed", "in doubt"), 0.5)
 
     def test_the_scripts_have_every_command_with_connection_state(self):
         texts = [*connection_scripts.STATEFUL, *connection_scripts.PLAIN, *connection_scripts.BLOCKING,

@@ -49,4 +49,4 @@ class Sharded(scripts.GeneratedScripts):
         self.cluster.wait_agreed()
 
     def test_a_rebalance_at_every_position(self):
-        self.expect(False, ("watch broken",), 0.9)
+        self.expect(False, ("watch lost",), 0.9)
