@@ -342,17 +342,6 @@ bool ConnectionState::reads_plainly() const {
   return !incomplete_ && !no_touch_ && !import_source_ && !muted() && !monitors_ && tracking_.empty() && !subscribed();
 }
 
-ConnectionState::Step ConnectionState::login() const {
-  Step all{.request = login_, .replies = login_.empty() ? 0U : 1U};
-  const auto add = [&all](std::string_view name, std::string_view value) {
-    all.request += resp::encode_request({name, value});
-    ++all.replies;
-  };
-  if (resp3_) add("HELLO", "3");
-  if (!database_.empty()) add("SELECT", database_);
-  return all;
-}
-
 // ---- A change of leader
 
 // A connection in MONITOR mode cannot move to a new leader, because it would miss commands. Nor can one that uses

@@ -108,11 +108,8 @@ class ConnectionState {
   // Returns the last request if it was a CLIENT ONCE outside a transaction, and otherwise an empty string.
   [[nodiscard]] const std::string& once_request() const { return once_; }
 
-  // Returns true if this connection's reads depend only on its user, protocol and database, so that a connection shared
-  // with other clients can serve them.
+  // Returns true if this connection's reads depend only on its user, protocol and database.
   [[nodiscard]] bool reads_plainly() const;
-  // Returns one step with the requests that restore the user, the protocol version and the database.
-  [[nodiscard]] Step login() const;
   // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. The other state is small.
   [[nodiscard]] std::size_t memory() const {
     return transaction_.requests.size() + watch_.requests.size() + watch_.description.size();

@@ -41,10 +41,6 @@ std::string Handshake::address_request() const {
   return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.peer, origin_.local_address});
 }
 
-std::string Handshake::shared_request() const {
-  return sends_address_ ? resp::encode_request({"CLIENT", "PROXIED", "SHARED"}) : std::string();
-}
-
 Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
   using Verdict = LinkProof::Verdict;
   const bool is_challenge = proof_ && proof_->awaits_challenge();

@@ -41,13 +41,8 @@ class Handshake {
   // Returns the first request of a new connection. Only one to this process's node needs no proof.
   [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof);
   [[nodiscard]] std::string next_request() { return std::exchange(next_request_, {}); }
-  // Returns the short form of the handshake, which every release with a proxy port understands. It does not ask the
-  // node for notes (push messages to the proxy).
-  [[nodiscard]] std::string basic_request() const;
-  // These return the request that follows an accepted handshake, on the client's own connection and on one for shared
-  // reads. It is empty if the node runs a release that does not know it.
+  // Returns the request that follows an accepted handshake. It is empty if the node runs a release that lacks it.
   [[nodiscard]] std::string address_request() const;
-  [[nodiscard]] std::string shared_request() const;
   // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
   // still unanswered.
   [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
@@ -59,12 +54,10 @@ class Handshake {
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
-  [[nodiscard]] bool local() const { return origin_.local; }
   // Returns the proof of the last connection.
   [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
   // Returns the last node's explanation if it waits for its cluster, and otherwise an empty string.
   [[nodiscard]] const std::string& waiting_reason() const { return waiting_reason_; }
-  [[nodiscard]] std::uint64_t client_id() const { return client_id_; }
   [[nodiscard]] bool sends_address() const { return sends_address_; }
   // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
@@ -78,6 +71,8 @@ class Handshake {
 
  private:
   [[nodiscard]] std::string full_request() const;
+  // Returns the short form of the handshake, which every release with a proxy port understands. It asks for no notes.
+  [[nodiscard]] std::string basic_request() const;
   [[nodiscard]] bool accept(std::string_view reply, const ConnectionState& state);
 
   ClientOrigin origin_;

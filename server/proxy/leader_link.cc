@@ -22,8 +22,8 @@ constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other 
 
 }  // namespace
 
-LeaderLink::LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool)
-    : shard_(shard), client_(client), upstream_(upstream), pool_(pool), proxied_(origin) {
+LeaderLink::LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream)
+    : shard_(shard), client_(client), upstream_(upstream), proxied_(origin) {
   now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
 }
 
@@ -64,7 +64,6 @@ void LeaderLink::ended(Stream&) {
 
 void LeaderLink::follow_leader() {
   proxied_.set_client_unread(client_.unread());
-  if (std::exchange(reads_returned_, false)) proxied_.send_requests();
   if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
   if (proxied_.open()) {
     redirects_ = 0;
@@ -84,10 +83,6 @@ void LeaderLink::follow_leader() {
 }
 
 void LeaderLink::exchange() {
-  pool_.offer(proxied_, shard_, dial_.leader(), [this] {
-    reads_returned_ = true;
-    client_.schedule();
-  });
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
 }
 
@@ -128,7 +123,6 @@ void LeaderLink::advance(std::uint64_t now_ms) {
   proxied_.set_time(now_ms);
   const net::ConnectionSettings settings = upstream_.settings.get();
   proxied_.set_retries_writes(settings.proxy_retries_writes);
-  proxied_.use_own_connection();
   proxied_.send_requests();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // Nor does the time in which this process's node is too busy to say who leads: it may be the leader itself, even if a

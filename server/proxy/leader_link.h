@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "server/proxy/proxied_connection.h"
-#include "server/proxy/read_pool.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
@@ -26,7 +25,7 @@ class LeaderLink final : public Stream::Owner {
     [[nodiscard]] virtual bool unread() const = 0;
   };
 
-  LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream, ReadPool& pool);
+  LeaderLink(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream);
 
   [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
   [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
@@ -57,7 +56,6 @@ class LeaderLink final : public Stream::Owner {
   const ShardId shard_;
   Client& client_;
   Upstream& upstream_;
-  ReadPool& pool_;
   ProxiedConnection proxied_;
   std::unique_ptr<Stream> leader_;
   Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
@@ -66,7 +64,6 @@ class LeaderLink final : public Stream::Owner {
   std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
-  bool reads_returned_ = false;      // the read pool has answered or returned this client's reads
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
   bool leader_gone_ = false;
   std::string mismatch_;  // the error for clients while an unexpected node answers at the leader's address

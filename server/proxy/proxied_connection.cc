@@ -4,13 +4,21 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/planted.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/node_protocol.h"
 #include "server/proxy/request_kinds.h"
 
 namespace redraft::proxy {
+namespace {
 
 using commands::CommandId;
+
+// How long a change of a client's state waits for a shard without a leader, and for a leader that does not answer.
+constexpr std::uint64_t kStateWaitMax_ms = 1000;
+constexpr std::uint64_t kStateSilenceMax_ms = 4000;
+
+}  // namespace
 
 // ---- The client's side
 
@@ -64,7 +72,7 @@ bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   if (session_.needs_begin() && link_.ahead == 0) return false;
   return link_.open && !over_ && link_.steps.empty() && !settling() && !sent_is_stale_ && !link_.awaits_stream &&
-         shared_reads_ == nullptr && !awaits_router();
+         !awaits_router();
 }
 
 // Returns true for a CLIENT ONCE sent to a leader of release 76a1af7. Such a leader rejects it and would run the next
@@ -163,8 +171,6 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
     request.has_parts =
         ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();
     sent_.apply(command, arguments);
-  } else {
-    request.quick_read = is_quick_read(command);
   }
   return request;
 }
@@ -201,7 +207,7 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
 bool ProxiedConnection::begin_reply(char type) {
-  if (queue_.empty() || link_.settled > 0 || shared_reads_ != nullptr || matcher_.incomplete()) return true;
+  if (queue_.empty() || link_.settled > 0 || matcher_.incomplete()) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) link_.scanner.split_next_array();
   if (!asks_for_stream(command) || type == '-' || type == '>' || type == '*') return true;
@@ -254,7 +260,7 @@ void ProxiedConnection::take(std::string_view reply) {
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
 bool ProxiedConnection::is_push(std::string_view reply) const {
   if (handshake_.pending() || matcher_.incomplete()) return false;
-  if ((link_.steps.empty() && link_.settled == queue_.size()) || shared_reads_ != nullptr) return true;
+  if (link_.steps.empty() && link_.settled == queue_.size()) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
@@ -283,7 +289,6 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   } else if (request.discards) {
     over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
-  const bool changes_state = answered_.concerns(*request.command);
   const bool misrouted = is_misrouted(reply);
   if (misrouted || request.command->id == CommandId::kClientProxied) misrouted_ = misrouted;
   if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
@@ -294,11 +299,9 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || is_in_doubt(reply))) over_ = true;
   if (verdict.failed) sent_is_stale_ = true;
-  if (changes_state) login_.request.clear();
   if (matcher_.incomplete()) return verdict.shown;
   end_output(Output::Kind::kReply);
   session_.answered(reply);
-  note_own_reply(request, reply);
   if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
   if (is_unsupported_id(request)) over_ = true;
   if (asks_for_stream(*request.command)) link_.awaits_stream = false;
@@ -382,7 +385,6 @@ void ProxiedConnection::rebuild() {
   if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
-  login_.request.clear();  // the login of shared reads depends on the leader's release
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
   session_.connected(handshake_.has_sessions());  // `send_requests` begins it, as the last step
   if (link_.steps.empty()) finish_rebuild();
@@ -446,6 +448,68 @@ void ProxiedConnection::on_note(const Note& note) {
     answered_.receive_invalidations();
     if (std::exchange(missed_invalidations_, false)) push(answered_.cache_flush());
   }
+}
+
+// ---- Several shards
+
+// The router could otherwise answer a client that its own leader does not list yet, and that CLIENT KILL would miss.
+bool ProxiedConnection::can_hand_over() const {
+  if (awaits_router() && !(link_.open && link_.steps.empty())) return false;
+  return queue_.empty() && abandoned_.empty() && link_.ahead == 0 && !link_.raw && !passing_ && !over_ && !half_closed_;
+}
+
+ProxiedConnection::Handover ProxiedConnection::hand_over() {
+  ensure(can_hand_over(), "a client is handed over only between requests");
+  Handover handover{requests_.substr(done_), std::exchange(to_client_, {}), answered_.take_reply_mode()};
+  auto parser = resp::RequestParser::without_limits();
+  if (!oldest_.retry_as.empty() && parser.parse(handover.requests) == resp::RequestParser::Outcome::kRequest) {
+    handover.requests.replace(0, parser.consumed(), oldest_.retry_as);
+  }
+  sent_ = answered_;
+  requests_.clear();
+  done_ = parsed_ = 0;
+  link_.parser = resp::RequestParser::without_limits();
+  oldest_ = {};
+  awaits_router_until_ms_ = 0;
+  routed_ = true;
+  return handover;
+}
+
+void ProxiedConnection::belong_to(const ProxiedConnection& first) {
+  handshake_.share_id(first.handshake_);
+  routed_ = true;
+}
+
+void ProxiedConnection::assume_login(const ConnectionState& state) {
+  ensure(!link_.open, "an open connection changes its state by requests");
+  answered_.copy_login(state);
+  sent_ = answered_;
+}
+
+bool ProxiedConnection::defer_state_if_silent() {
+  if (over_ || planted::is(planted::Bug::kSubscriberNeedsAllShards)) return false;
+  if (link_.open && now_ms_ >= std::max(input_ms_, last_input_ms_) + kStateSilenceMax_ms && can_move()) lost();
+  if (link_.open || over_ || (!defers_state_ && now_ms_ < input_ms_ + kStateWaitMax_ms)) return false;
+  answered_.defer();
+  auto parser = resp::RequestParser::without_limits();
+  while (begins_with_request(parser, unanswered())) {
+    answered_.apply(*commands::find_command(parser.arguments()), parser.arguments());
+    done_ += parser.consumed();
+  }
+  parsed_ = done_;
+  drop_answered();
+  sent_ = answered_;
+  defers_state_ = missed_invalidations_ = true;
+  return true;
+}
+
+void ProxiedConnection::break_watch() {
+  answered_.break_watch();
+  sent_.break_watch();
+}
+
+void ProxiedConnection::end_output(Output::Kind kind) {
+  if (routed_) outputs_.push_back({kind, std::exchange(to_client_, {})});
 }
 
 }  // namespace redraft::proxy

@@ -22,15 +22,6 @@
 namespace redraft::proxy {
 
 class Note;
-class ProxiedConnection;
-
-// A connection to the leader that carries the reads of several clients. SharedReads implements it.
-class ReadCarrier {
- public:
-  virtual ~ReadCarrier() = default;
-  // Discards the outstanding replies for this client.
-  virtual void forget(const ProxiedConnection& proxied) = 0;
-};
 
 // The protocol logic for one client of the proxy and its connection to the leader. This class only consumes and
 // produces bytes, and has no sockets or clock. The leader may change at any time. Requests that the old leader
@@ -52,7 +43,6 @@ class ProxiedConnection {
   static constexpr std::uint64_t kImmediateClose_ms = 20;
 
   explicit ProxiedConnection(ClientOrigin origin) : handshake_(std::move(origin)) {}
-  ~ProxiedConnection() { leave_shared_reads(); }
   ProxiedConnection(const ProxiedConnection&) = delete;
   ProxiedConnection& operator=(const ProxiedConnection&) = delete;
 
@@ -105,6 +95,8 @@ class ProxiedConnection {
   // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
   // disconnect the client.
   void closed();
+  // Moves the client's requests to `to_leader`, if they can be sent now.
+  void send_requests();
   [[nodiscard]] std::string& to_leader() { return link_.output; }
   // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
   [[nodiscard]] bool wants_another() const { return wants_another_; }
@@ -126,27 +118,6 @@ class ProxiedConnection {
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
   // is answered normally.
   void give_up(std::string_view why);
-
-  // ---- Reads over a shared connection
-  static constexpr std::size_t kSharedReadsMax = 64;  // of one client at a time
-  static constexpr std::size_t kShortReplyMax = std::size_t{4} << 10;
-  // Returns true if a shared connection may serve the unanswered requests: they are all short reads, there are only a
-  // few, and none has left `to_leader` yet.
-  [[nodiscard]] bool may_share_reads() const;
-  // Returns the requests that give a shared connection this client's user, protocol and database. Valid only after
-  // `may_share_reads` has returned true.
-  [[nodiscard]] const ConnectionState::Step& login_step() const { return login_; }
-  // Returns the id by which a shared connection names this client to the leader, or 0 if the leader takes no ids.
-  [[nodiscard]] std::uint64_t reader_id() const { return handshake_.sends_address() ? handshake_.client_id() : 0; }
-  // Hands the reads to `shared_reads` and returns their number. Call `answer_shared_read` for each, or `unshare_reads`
-  // for the rest, and then `send_requests`.
-  [[nodiscard]] std::size_t share_reads(ReadCarrier& shared_reads);
-  void answer_shared_read(std::string_view reply);
-  void unshare_reads();
-  // Moves the client's requests to `to_leader`, if they can be sent now.
-  void send_requests();
-  // Sends the next reads over the client's own connection, so that the leader does not close that connection as idle.
-  void use_own_connection() { link_.may_share = false; }
 
   // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of `to_client`.
   struct Output {
@@ -208,7 +179,6 @@ class ProxiedConnection {
   struct Link {
     bool open = false;
     bool transferring = false;
-    bool may_share = false;                // the next reads may use a shared connection (see note_own_reply)
     std::optional<std::string> successor;  // the next leader, once the node has named it in a note
 
     resp::RequestParser parser = resp::RequestParser::without_limits();
@@ -248,8 +218,6 @@ class ProxiedConnection {
   void drop_answered();
   void check_invariants() const;
 
-  void note_own_reply(const Request& request, std::string_view reply);
-  void leave_shared_reads();
 
   void on_handshake_reply(std::string_view reply);
   void rebuild();
@@ -305,9 +273,6 @@ class ProxiedConnection {
   ConnectionState answered_;  // the connection's state after the answered requests
   // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
   bool sent_is_stale_ = false;
-
-  ReadCarrier* shared_reads_ = nullptr;  // the shared connection that currently has all requests of queue_
-  Step login_;
 
   ReplyMatcher matcher_;
   bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered

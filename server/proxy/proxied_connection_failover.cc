@@ -115,7 +115,6 @@ void ProxiedConnection::lost() {
 
 // Ends the connection to the node.
 void ProxiedConnection::leave_leader() {
-  leave_shared_reads();
   if (!queue_.empty()) {
     oldest_.interrupted = commands::may_block(*queue_.front().command) && !queue_.front().queued;
     abandoned_ = std::exchange(queue_, {});
@@ -142,7 +141,9 @@ void ProxiedConnection::on_outcome(std::string_view reply) {
   for (std::size_t i = 0; stored.size() == abandoned_.size() && i < stored.size(); ++i) {
     abandoned_[i].in_doubt = !stored[i].text.empty();
     abandoned_[i].reply = std::move(stored[i].text);
-    if (planted::is(planted::Bug::kReadResentAfterWrite) && abandoned_[i].quick_read) abandoned_.resize(i);
+    if (planted::is(planted::Bug::kReadResentAfterWrite) && abandoned_[i].command->is(commands::kReadonly)) {
+      abandoned_.resize(i);
+    }
   }
   answer_abandoned();
   over_ = over_ || !answered_.can_rebuild();

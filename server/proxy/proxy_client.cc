@@ -29,13 +29,12 @@ WriteIds make_write_ids(uv_loop_t* loop) {
 
 }  // namespace
 
-ProxyClient::ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream, ReadPool& pool,
+ProxyClient::ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream,
                          std::unique_ptr<net::tls::Codec> codec)
     : upstream_(upstream),
-      pool_(pool),
       origin_(std::move(origin)),
       client_(std::move(socket), *this, upstream.scratch, std::move(codec)),
-      own_(kOwnShard, origin_, *this, upstream, pool),
+      own_(kOwnShard, origin_, *this, upstream),
       began_ms_(uv_now(upstream.loop)) {
   own_.start();
   schedule();
@@ -120,7 +119,7 @@ void ProxyClient::hang_up() {
 
 ProxiedConnection& ProxyClient::connect(ShardId shard) {
   std::unique_ptr<LeaderLink>& link = others_[shard];
-  link = std::make_unique<LeaderLink>(shard, origin_, static_cast<LeaderLink::Client&>(*this), upstream_, pool_);
+  link = std::make_unique<LeaderLink>(shard, origin_, static_cast<LeaderLink::Client&>(*this), upstream_);
   link->proxied().set_time(uv_now(upstream_.loop));
   link->start();
   return link->proxied();

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "server/proxy/leader_link.h"
-#include "server/proxy/read_pool.h"
 #include "server/proxy/request_router.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
@@ -17,7 +16,7 @@ namespace redraft::proxy {
 // the only link. Once there are several, a RequestRouter stands in between.
 class ProxyClient final : public Stream::Owner, private LeaderLink::Client, private ShardConnections::Sockets {
  public:
-  ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream, ReadPool& pool,
+  ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream,
               std::unique_ptr<net::tls::Codec> codec = nullptr);
   ~ProxyClient() override { upstream_.held -= held_; }
   ProxyClient(const ProxyClient&) = delete;
@@ -57,7 +56,6 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   [[nodiscard]] std::string& to_client() { return router_ ? router_->to_client() : own_.proxied().to_client(); }
 
   Upstream& upstream_;
-  ReadPool& pool_;
   const ClientOrigin origin_;
   Stream client_;
   LeaderLink own_;

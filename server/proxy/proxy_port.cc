@@ -66,13 +66,11 @@ class ProxyPort::Thread {
   ProxyClient& add(net::UniqueStream socket, ClientOrigin origin, std::unique_ptr<net::tls::Codec> codec);
   void tick();
   void process();
-  void process_clients();
 
   const std::string unix_address_;  // the address of every client of proxy-unixsocket, in the form that Redis uses
   std::vector<char> scratch_bytes_;
   net::Loop loop_;
   Upstream upstream_;
-  ReadPool pool_{upstream_};
   LeaderWatch leader_watch_{upstream_};
   LeaderProbe probe_{upstream_};
   bool probes_leader_;
@@ -210,21 +208,14 @@ void ProxyPort::Thread::accept_passed() {
 ProxyClient& ProxyPort::Thread::add(net::UniqueStream socket, ClientOrigin origin,
                                     std::unique_ptr<net::tls::Codec> codec) {
   origin.by_tls = codec != nullptr;
-  auto owned = std::make_unique<ProxyClient>(std::move(socket), std::move(origin), upstream_, pool_, std::move(codec));
+  auto owned = std::make_unique<ProxyClient>(std::move(socket), std::move(origin), upstream_, std::move(codec));
   ProxyClient& client = *owned;
   clients_.emplace(&client, std::move(owned));
   return client;
 }
 
-void ProxyPort::Thread::process() {
-  do {
-    process_clients();
-    pool_.flush();  // if a shared connection fails, its reads go back to their clients, which are scheduled again
-  } while (!upstream_.scheduled.empty());
-}
-
 // Processes the scheduled clients. The list can grow during the loop, when a client's write fails.
-void ProxyPort::Thread::process_clients() {
+void ProxyPort::Thread::process() {
   for (std::size_t i = 0; i < upstream_.scheduled.size(); ++i) {
     ProxyClient* const client = upstream_.scheduled[i];
     client->process();
@@ -235,7 +226,6 @@ void ProxyPort::Thread::process_clients() {
 
 void ProxyPort::Thread::tick() {
   leader_watch_.ask();
-  pool_.advance();
   if (upstream_.lacks_memory) upstream_.check_memory();
   if (probes_leader_) probe_.advance(uv_now(loop_.get()));
   is_full_ = at_limit();

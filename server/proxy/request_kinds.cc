@@ -21,10 +21,6 @@ bool is_repeatable(const commands::Command& command) {
   return asks_for_stream(command) || command.id == CommandId::kReplconf || command.id == CommandId::kMonitor;
 }
 
-bool is_quick_read(const commands::Command& command) {
-  return command.is(commands::kReadonly) && command.is(commands::kFast) && command.where == commands::Where::kLeader;
-}
-
 bool may_need_substitute(std::string_view begun, std::size_t missing) {
   constexpr std::string_view kThreeWords = "*3\r\n";
   constexpr std::size_t kSizeMax = 128;

@@ -21,8 +21,6 @@ namespace redraft::proxy {
 [[nodiscard]] bool asks_for_stream(const commands::Command& command);
 // Returns true if running the command twice is harmless, because it only reads or only affects the connection.
 [[nodiscard]] bool is_repeatable(const commands::Command& command);
-// Returns true if the command is a fast read of data, which a connection shared by many clients can serve.
-[[nodiscard]] bool is_quick_read(const commands::Command& command);
 // Returns true for commands such as MULTI and WATCH, which only determine how later commands run. Restoring the
 // connection's state at a new leader repeats their effect.
 [[nodiscard]] bool prepares(const commands::Command& command);

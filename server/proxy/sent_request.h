@@ -11,7 +11,6 @@ namespace redraft::proxy {
 struct SentRequest {
   const commands::Command* command = nullptr;
   std::size_t size = 0;              // of the request as the client sent it, in bytes
-  bool quick_read = false;           // a short read that any connection with the same user and database could serve
   bool queued = false;               // the request is expected to be queued in a transaction
   bool discards = false;             // the request is an EXEC that must fail because of WATCH; DISCARD was sent instead
   bool has_parts = false;            // the reply may have several parts (ReplyMatcher)

@@ -84,7 +84,7 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const
 // An unrecorded request is never in flight together with a logged one, whose outcome would say nothing about it.
 bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
   if (!active_) return true;
-  if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // a shared connection may have answered these numbers
+  if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // the numbers may be those of an earlier session
   const std::uint64_t number = answered_ + in_flight + 1;
   if (kind == Kind::kLogged) {
     if (unrecoverable_ > answered_) return false;

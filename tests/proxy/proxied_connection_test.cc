@@ -13,7 +13,6 @@
 #include "resp/reply_reader.h"
 #include "resp/request.h"
 #include "server/commands/watch.h"
-#include "server/proxy/shared_reads.h"
 
 namespace redraft::proxy {
 namespace {
@@ -108,26 +107,11 @@ class ProxiedConnectionTest : public ::testing::Test {
   void restart() {
     std::destroy_at(&proxied_);
     std::construct_at(&proxied_, ClientOrigin{.local = true});
-    shared_.reset();
   }
   static std::string some_of(std::string& bytes, Random& random) {
     const std::string piece = bytes.substr(0, 1 + random.below(bytes.size()));
     bytes.erase(0, piece.size());
     return piece;
-  }
-  // Multiplexes the client's reads over the proxy's shared connection whenever possible, and breaks that connection now
-  // and then.
-  void share(Random& random) {
-    if (proxied_.may_share_reads() && (shared_ == nullptr || shared_->over())) {
-      shared_ = std::make_unique<SharedReads>(proxied_);
-      shared_node_ = std::make_unique<Node>(data_, node_->name());
-    }
-    if (shared_ == nullptr) return;
-    if (proxied_.may_share_reads() && shared_->has_room()) shared_->add(proxied_, [this] { ++batches_; });
-    if (!shared_->to_leader().empty()) shared_node_->take(some_of(shared_->to_leader(), random));
-    if (!shared_node_->replies.empty()) shared_->from_leader(some_of(shared_node_->replies, random));
-    if (random.below(100) == 0) shared_->end();
-    proxied_.send_requests();
   }
   // Transfers some bytes in one direction or the other.
   void step(Random& random) {
@@ -162,9 +146,6 @@ class ProxiedConnectionTest : public ::testing::Test {
   }
 
   Data data_;
-  int batches_ = 0;
-  std::unique_ptr<Node> shared_node_;
-  std::unique_ptr<SharedReads> shared_;
   ProxiedConnection proxied_{{.local = true}};
   std::unique_ptr<Node> node_;
   std::vector<std::string> asked_;
@@ -416,24 +397,6 @@ TEST_F(ProxiedConnectionTest, AMisroutedClientIsHandedOverOnlyWhenItsLeaderKnows
   EXPECT_TRUE(proxied_.to_leader().ends_with(resp::encode_request({"INCR", "x"})));
 }
 
-TEST_F(ProxiedConnectionTest, ReadsAreNotSharedWhereTheConnectionMatters) {
-  const auto shares_after = [&](const std::vector<std::string_view>& words) {
-    restart();
-    node_.reset();
-    ask(words);
-    ask({"GET", "x"});
-    settle();
-    ask({"GET", "x"});
-    return proxied_.may_share_reads();
-  };
-  EXPECT_TRUE(shares_after({"SELECT", "1"}));
-  EXPECT_FALSE(shares_after({"RENAMED-SELECT", "1"}));
-  EXPECT_FALSE(shares_after({"CLIENT", "TRACKING", "ON"}));
-  EXPECT_FALSE(shares_after({"CLIENT", "NO-TOUCH", "ON"}));
-  EXPECT_FALSE(shares_after({"CLIENT", "IMPORT-SOURCE", "ON"}));
-  EXPECT_FALSE(shares_after({"MULTI"}));
-}
-
 class SessionTest : public ProxiedConnectionTest {
  protected:
   static constexpr std::string_view kHandshake = "+7 281474976710656 1 0 1\r\n";
@@ -519,13 +482,8 @@ TEST_F(ProxiedConnectionTest, NoCommandIsLostDuplicatedOrReordered) {
       // With half of the seeds, the client mostly reads and usually gets its replies before it continues.
       const bool reader = seed % 2 == 0;
       if (reader && dice > 12) ask({"GET", "x"});
-      for (std::uint64_t steps = reader ? random.below(24) : 1; steps > 0; --steps) {
-        share(random);
-        step(random);
-      }
+      for (std::uint64_t steps = reader ? random.below(24) : 1; steps > 0; --steps) step(random);
     }
-    shared_.reset();
-    proxied_.send_requests();
     for (int i = 0; i < 20000; ++i) step(random);
     const std::vector<Reply> all = replies();
     ASSERT_EQ(all.size(), asked_.size());
@@ -545,7 +503,6 @@ TEST_F(ProxiedConnectionTest, NoCommandIsLostDuplicatedOrReordered) {
     ASSERT_GE(data_.counters["x"], least);
     ASSERT_LE(data_.counters["x"], least + doubtful);
   }
-  EXPECT_GT(batches_, 1000);
 }
 
 }  // namespace

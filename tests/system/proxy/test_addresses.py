@@ -87,10 +87,7 @@ class OneGroup(unittest.TestCase):
                 reads = [entry for entry in self.admin.ask("SLOWLOG", "GET", -1) if entry[3][0] == b"GET"]
                 self.assertEqual(len(reads), sum(counts))
                 self.assertEqual([entry[4] for entry in reads], [entry[3][1] for entry in reads])
-                own = {address(client) for client in clients}
-                return any(field(line, "cmd") == "get" and field(line, "addr") not in own
-                           for line in self.admin.ask("CLIENT", "LIST").splitlines())
-            wait_for(read_and_check, "shared connection", 60, step=0)
+            read_and_check()
             self.admin.ask("CLIENT", "KILL", "TYPE", "normal")
 
     def test_a_client_cannot_forge_its_address(self):
