@@ -93,14 +93,14 @@ void ProxyClient::process() noexcept {
   if (done_) return;
   const std::uint64_t now_ms = uv_now(upstream_.loop);
   try {
-    for_each_link([now_ms](LeaderLink& link) { link.proxied().set_time(now_ms); });
+    for_each_link([now_ms](LeaderConnection& link) { link.proxied().set_time(now_ms); });
     route_if_sharded();
     if (client_ended_) hang_up();
-    for_each_link([](LeaderLink& link) { link.follow_leader(); });
+    for_each_link([](LeaderConnection& link) { link.follow_leader(); });
     if (router_) router_->advance(now_ms);
     exchange();
     done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !client_.writing())));
-    if (done_) for_each_link([](LeaderLink& link) { link.disconnect(); });
+    if (done_) for_each_link([](LeaderConnection& link) { link.disconnect(); });
   } catch (const std::exception& error) {
     give_up(error.what());
   }
@@ -118,8 +118,8 @@ void ProxyClient::hang_up() {
 }
 
 ProxiedConnection& ProxyClient::connect(ShardId shard) {
-  std::unique_ptr<LeaderLink>& link = others_[shard];
-  link = std::make_unique<LeaderLink>(shard, origin_, static_cast<LeaderLink::Client&>(*this), upstream_);
+  std::unique_ptr<LeaderConnection>& link = others_[shard];
+  link = std::make_unique<LeaderConnection>(shard, origin_, static_cast<LeaderConnection::Client&>(*this), upstream_);
   link->proxied().set_time(uv_now(upstream_.loop));
   link->start();
   return link->proxied();
@@ -127,7 +127,7 @@ ProxiedConnection& ProxyClient::connect(ShardId shard) {
 
 // Complete requests from a client that has disconnected still run, as they do on the main port.
 void ProxyClient::exchange() {
-  for_each_link([](LeaderLink& link) { link.exchange(); });
+  for_each_link([](LeaderConnection& link) { link.exchange(); });
   const bool was_unread = unread();
   if (client_gone_) {
     to_client().clear();
@@ -137,7 +137,7 @@ void ProxyClient::exchange() {
   }
   if (was_unread && !unread()) schedule();
   std::size_t held = router_ ? router_->held() : 0;
-  for_each_link([&held](LeaderLink& link) {
+  for_each_link([&held](LeaderConnection& link) {
     link.update_socket();
     held += link.proxied().held();
   });
@@ -166,7 +166,7 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   // A client that writes its whole pipeline before it reads would wait for ever.
   if (!upstream_.lacks_memory || !client_.writing() || takes_requests()) unstalled_ms_ = now_ms;
   if (now_ms > unstalled_ms_ + kStalledMax_ms) give_up("it does not read its replies, and this node lacks memory");
-  if (!done_ && !over()) for_each_link([now_ms](LeaderLink& link) { link.advance(now_ms); });
+  if (!done_ && !over()) for_each_link([now_ms](LeaderConnection& link) { link.advance(now_ms); });
 }
 
 }  // namespace redraft::proxy

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "server/proxy/leader_link.h"
-#include "server/proxy/request_router.h"
+#include "server/proxy/leader_connection.h"
+#include "server/proxy/routing/request_router.h"
 #include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
@@ -14,7 +14,7 @@ namespace redraft::proxy {
 
 // One client of the proxy port: its socket, and its links to leaders. With one shard, the client's bytes go directly to
 // the only link. Once there are several, a RequestRouter stands in between.
-class ProxyClient final : public Stream::Owner, private LeaderLink::Client, private ShardConnections::Sockets {
+class ProxyClient final : public Stream::Owner, private LeaderConnection::Client, private ShardConnections::Sockets {
  public:
   ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream,
               std::unique_ptr<net::tls::Codec> codec = nullptr);
@@ -58,8 +58,8 @@ class ProxyClient final : public Stream::Owner, private LeaderLink::Client, priv
   Upstream& upstream_;
   const ClientOrigin origin_;
   Stream client_;
-  LeaderLink own_;
-  std::map<ShardId, std::unique_ptr<LeaderLink>> others_;
+  LeaderConnection own_;
+  std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;
   std::size_t held_ = 0;  // this client's share of upstream_.held
   std::uint64_t unstalled_ms_ = 0;

@@ -9,7 +9,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/passed_client.h"
 #include "server/net/shared_settings.h"
-#include "server/proxy/link_proof.h"
+#include "server/proxy/link/link_proof.h"
 
 namespace redraft::proxy {
 

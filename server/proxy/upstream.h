@@ -13,8 +13,8 @@
 #include "server/net/connector.h"
 #include "server/net/process_view.h"
 #include "server/net/shared_settings.h"
-#include "server/proxy/link_proof.h"
-#include "server/proxy/shard_directory.h"
+#include "server/proxy/link/link_proof.h"
+#include "server/proxy/routing/shard_directory.h"
 #include "server/proxy/stream.h"
 
 namespace redraft::proxy {

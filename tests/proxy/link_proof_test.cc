@@ -1,11 +1,11 @@
-#include "server/proxy/link_proof.h"
+#include "server/proxy/link/link_proof.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
 #include "resp/request.h"
-#include "server/proxy/proxied_connection.h"
+#include "server/proxy/client/proxied_connection.h"
 
 namespace redraft::proxy {
 namespace {

@@ -1,7 +1,7 @@
 // Tests a ProxiedConnection against fake nodes, of which one is the leader at a time. The nodes keep counters, and
 // implement enough of Redis for a client to notice a command that is lost, duplicated or reordered.
 
-#include "server/proxy/proxied_connection.h"
+#include "server/proxy/client/proxied_connection.h"
 
 #include <gtest/gtest.h>
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/proxy/proxied_connection.h"
+#include "server/proxy/client/proxied_connection.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/node.h"
 

@@ -4,8 +4,8 @@
 #include <functional>
 #include <utility>
 
-#include "server/proxy/node_protocol.h"
-#include "server/proxy/request_router.h"
+#include "server/proxy/link/node_protocol.h"
+#include "server/proxy/routing/request_router.h"
 #include "server/replica/state/password_hash.h"
 #include "tests/sim/client.h"
 
@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::uint64_t kProxyTick_us = 100'000;
 constexpr std::uint64_t kToClient_us = 50;
-// These are the values of server/proxy/leader_link.cc.
+// These are the values of server/proxy/leader_connection.cc.
 constexpr std::uint64_t kDialMax_ms = 1000;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
@@ -23,7 +23,7 @@ constexpr std::uint32_t kRedirectsMax = 3;
 
 }  // namespace
 
-// One client's connection to the leader of one shard, like proxy::LeaderLink.
+// One client's connection to the leader of one shard, like proxy::LeaderConnection.
 class ProxyPort::Link final : private ProxySockets::Owner {
  public:
   Link(ProxyPort& port, std::uint64_t client, proxy::ShardId shard)

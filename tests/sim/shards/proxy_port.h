@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "server/proxy/link_proof.h"
-#include "server/proxy/shard_directory.h"
+#include "server/proxy/link/link_proof.h"
+#include "server/proxy/routing/shard_directory.h"
 #include "tests/sim/shards/proxy_sockets.h"
 
 namespace redraft::sim::shards {

@@ -1,0 +1,97 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "server/proxy/client/connection_state.h"
+#include "server/proxy/link/link_proof.h"
+
+namespace redraft::proxy {
+
+// The facts about a client's own connection that the proxy sends to each leader.
+struct ClientOrigin {
+  bool local = false;              // the client is on this machine, which matters for protected-mode
+  bool by_tls = false;             // the client's own connection uses TLS
+  std::string peer = {};           // the client's address, as CLIENT LIST shows it; empty if it is not known
+  std::string local_address = {};  // the address to which the client has connected
+};
+
+// Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
+// client's id, the leader's term and the leader's release (docs/internals/decisions/0018-proxy-connections.md).
+class Handshake {
+ public:
+  // A blocking command that was interrupted by a change of leader, and that the next leader continues.
+  struct InterruptedWait {
+    std::uint64_t waited_ms = 0;
+    std::uint64_t rank = 0;  // the client's position among the previous leader's blocked clients; 0 if unknown
+  };
+  enum class Outcome : std::uint8_t {
+    kAccepted,
+    kSendNext,    // the handshake continues with `next_request`
+    kTryAnother,  // the node is not the leader, or not ready for this client yet
+    kRejected,    // the client gets the node's error and is closed
+    kClose,       // the client's connection cannot continue at this leader
+  };
+
+  explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
+
+  // Returns the first request of a new connection. Only one to this process's node needs no proof.
+  [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof);
+  [[nodiscard]] std::string next_request() { return std::exchange(next_request_, {}); }
+  // Returns the request that follows an accepted handshake. It is empty if the node runs a release that lacks it.
+  [[nodiscard]] std::string address_request() const;
+  // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
+  // still unanswered.
+  [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
+  // Makes the first handshake ask for the id that the same client has on another shard.
+  void share_id(const Handshake& other) { client_id_ = other.client_id_; }
+  void abandon() { pending_ = false; }
+  // Records that the leader closed the connection. If the next handshake finds the same term, the leader meant to
+  // disconnect the client.
+  void closed_by_leader() { closed_by_leader_ = true; }
+
+  [[nodiscard]] bool pending() const { return pending_; }
+  // Returns the proof of the last connection.
+  [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
+  // Returns the last node's explanation if it waits for its cluster, and otherwise an empty string.
+  [[nodiscard]] const std::string& waiting_reason() const { return waiting_reason_; }
+  [[nodiscard]] bool sends_address() const { return sends_address_; }
+  // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
+  [[nodiscard]] std::uint64_t term() const { return term_; }
+  [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
+  [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
+  [[nodiscard]] bool has_sessions() const { return has_sessions_; }
+  [[nodiscard]] bool knows_watches() const { return knows_watches_; }
+  [[nodiscard]] bool sends_notes() const { return sends_notes_; }
+  // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
+  [[nodiscard]] bool is_first_release() const { return is_first_release_; }
+
+ private:
+  [[nodiscard]] std::string full_request() const;
+  // Returns the short form of the handshake, which every release with a proxy port understands. It asks for no notes.
+  [[nodiscard]] std::string basic_request() const;
+  [[nodiscard]] bool accept(std::string_view reply, const ConnectionState& state);
+
+  ClientOrigin origin_;
+  bool pending_ = false;
+  std::optional<InterruptedWait> wait_;
+  std::optional<LinkProof> proof_;
+  std::string next_request_;
+  std::string waiting_reason_;
+  bool closed_by_leader_ = false;
+  bool sends_notes_ = false;
+  bool sends_address_ = false;
+  bool has_sessions_ = false;
+  bool knows_watches_ = false;
+  bool is_first_release_ = false;
+  bool needs_no_password_ = false;
+  std::uint32_t id_conflicts_ = 0;
+  std::uint64_t term_ = 0;
+  std::uint64_t wall_ms_ = 0;
+  std::uint64_t client_id_ = 0;
+};
+
+}  // namespace redraft::proxy

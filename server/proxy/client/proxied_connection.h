@@ -1,0 +1,291 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "resp/parser.h"
+#include "resp/reply_scanner.h"
+#include "server/proxy/client/connection_state.h"
+#include "server/proxy/client/handshake.h"
+#include "server/proxy/client/reply_matcher.h"
+#include "server/proxy/client/sent_request.h"
+#include "server/proxy/client/write_session.h"
+#include "server/proxy/legacy/id_resends.h"
+
+namespace redraft::proxy {
+
+class Note;
+
+// The protocol logic for one client of the proxy and its connection to the leader. This class only consumes and
+// produces bytes, and has no sockets or clock. The leader may change at any time. Requests that the old leader
+// certainly did not run go to the next leader, after the connection's state has been restored there. Which writes have
+// run, and with which replies, the next leader knows from the connection's session. Without a session they are answered
+// with INDOUBT. If the proxy cannot behave as a single Redis would, it closes the client's connection
+// (docs/internals/decisions/0018-proxy-connections.md).
+class ProxiedConnection {
+ public:
+  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
+  // With a session this limit applies instead, because a failover must not cut a reply that the client has begun to
+  // get.
+  static constexpr std::size_t kWholeInSessionMax = std::size_t{64} << 20;
+  static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
+  // Without a leader, this many bytes of requests are read ahead, and refused in one call of `give_up`. Some clients,
+  // such as redis-cli --pipe, need quadratic time for a large backlog of replies.
+  static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
+  // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
+  static constexpr std::uint64_t kImmediateClose_ms = 20;
+
+  explicit ProxiedConnection(ClientOrigin origin) : handshake_(std::move(origin)) {}
+  ProxiedConnection(const ProxiedConnection&) = delete;
+  ProxiedConnection& operator=(const ProxiedConnection&) = delete;
+
+  // Sets the monotonic time of the calls that follow.
+  void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
+  // Follows proxy-retry-writes.
+  void set_retries_writes(bool retries) {
+    if (!half_closed_) session_.set_wanted(retries);
+  }
+
+  // ---- The client's side
+  void from_client(std::string_view bytes);
+  // Records that the client has half-closed its connection. Its requests are no longer resent to another leader,
+  // because a client that has given up on a write may have made a newer one elsewhere. They are still resent after a
+  // leadership transfer if the client closed right after sending, since that client has not given up on anything.
+  void hang_up();
+  [[nodiscard]] bool half_closed() const { return half_closed_; }
+  // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
+  // leader can be half-closed too.
+  [[nodiscard]] bool sent_all() const;
+  // Tells the leader that the client has gone. Call it before closing that connection, and then send `to_leader`.
+  void end_session();
+  [[nodiscard]] std::string& to_client() { return to_client_; }
+  // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
+  [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
+  // Returns the number of bytes of requests and replies that this object buffers.
+  [[nodiscard]] std::size_t held() const {
+    return requests_.size() + link_.output.size() + to_client_.size() + link_.partial.size() + sent_.memory() +
+           answered_.memory();
+  }
+  // Returns true if the client's connection must be closed once `to_client` has been written.
+  [[nodiscard]] bool over() const { return over_; }
+
+  // ---- The leader's side
+  //
+  // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
+  // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
+  [[nodiscard]] bool unread() const;
+  // Tells whether the client is not reading its replies. With several shards only the router knows that.
+  void set_client_unread(bool unread);
+  // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
+  [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
+  // Call this when a connection to the presumed leader has been established. `proof` is required unless that is
+  // this process's node.
+  void connected(std::optional<LinkProof> proof = std::nullopt);
+  [[nodiscard]] const Handshake& handshake() const { return handshake_; }
+  void from_leader(std::string_view bytes);
+  // Call this when the proxy abandons the connection because the node has been silent for too long.
+  void lost();
+  // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
+  // disconnect the client.
+  void closed();
+  // Moves the client's requests to `to_leader`, if they can be sent now.
+  void send_requests();
+  [[nodiscard]] std::string& to_leader() { return link_.output; }
+  // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
+  [[nodiscard]] bool wants_another() const { return wants_another_; }
+  [[nodiscard]] const std::string& leader() const { return leader_; }
+  // `open` returns true if the node has accepted the handshake. `term` returns that leader's term, or 0 if unknown.
+  [[nodiscard]] bool open() const { return link_.open; }
+  // Returns true while the next leader has yet to say which writes of the previous session have run.
+  [[nodiscard]] bool awaits_outcome() const { return !abandoned_.empty(); }
+  [[nodiscard]] std::uint64_t term() const { return link_.open ? handshake_.term() : 0; }
+  // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
+  [[nodiscard]] bool settling() const { return link_.settled > 0 || link_.successor.has_value(); }
+  // Returns true if the node has announced a leadership transfer, and so is expected to answer all requests.
+  [[nodiscard]] bool transferring() const { return link_.transferring; }
+  // Returns true if the proxy could drop its connection to the leader now without giving the client an error or
+  // disconnecting it.
+  [[nodiscard]] bool can_move() const;
+  // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
+  [[nodiscard]] bool streams() const { return streams_; }
+  // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
+  // is answered normally.
+  void give_up(std::string_view why);
+
+  // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of `to_client`.
+  struct Output {
+    enum class Kind : std::uint8_t {
+      kReply,  // the whole reply to one request
+      kPush,
+      kRetryAs,  // the request to send in place of the one whose reply follows
+    };
+    Kind kind = Kind::kReply;
+    std::string bytes;
+  };
+  struct Handover {
+    std::string requests;  // that are unanswered
+    std::string replies;   // that the client has not been sent
+    ReplyMode reply_mode = ReplyMode::kOn;
+  };
+  // Returns true for a while after the leader has refused a request for another shard. The proxy's node is then about
+  // to report the shards, so the connection is restored at once, and its requests are kept for the router.
+  [[nodiscard]] bool awaits_router() const { return now_ms_ < awaits_router_until_ms_; }
+  // Returns true if no request is in progress at the leader.
+  [[nodiscard]] bool can_hand_over() const;
+  [[nodiscard]] Handover hand_over();
+  // Makes this new object another connection of the client that has handed `first` over.
+  void belong_to(const ProxiedConnection& first);
+  // Sets the login that the next leader is given. Requires that the connection is not open.
+  void assume_login(const ConnectionState& state);
+  // Gives up waiting for a shard that does not answer. The unanswered requests must all copy the state of another
+  // connection. Returns true if they now count as done without a reply, so that the next leader is given that state.
+  [[nodiscard]] bool defer_state_if_silent();
+  // Records that the shard's last known leader could not be reached.
+  void note_unreachable() { searching_ = true; }
+  void break_watch();
+  [[nodiscard]] std::vector<Output>& outputs() { return outputs_; }
+  [[nodiscard]] const ConnectionState& state() const { return answered_; }
+  [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
+  [[nodiscard]] bool searching() const { return searching_; }
+  // Returns true if the leader has reported that the oldest request has blocked.
+  [[nodiscard]] bool blocked() const { return oldest_.blocked; }
+  [[nodiscard]] const IdResends& id_resends() const { return ids_; }
+  [[nodiscard]] std::size_t unsent() const { return link_.output.size() + requests_.size() - parsed_ - link_.ahead; }
+
+ private:
+  using Arguments = std::span<const std::string_view>;
+  using Step = ConnectionState::Step;
+  using Request = SentRequest;
+
+  // The state of the oldest unanswered request, which the proxy passes to the next leader.
+  struct Oldest {
+    std::uint64_t since_ms = 0;  // when all earlier requests had been answered
+    bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted
+    bool blocked = false;
+    std::uint64_t rank = 0;          // the client's position among the previous leader's blocked clients; 0 if unknown
+    std::string retry_as;            // if not empty, the request to send to the next leader instead of the original
+    std::uint64_t doubted_term = 0;  // the term of the last leader that answered INDOUBT, and when it first did
+    std::uint64_t doubted_ms = 0;
+  };
+
+  // The state of the connection to one node. It is discarded when the proxy leaves that node.
+  struct Link {
+    bool open = false;
+    bool transferring = false;
+    std::optional<std::string> successor;  // the next leader, once the node has named it in a note
+
+    resp::RequestParser parser = resp::RequestParser::without_limits();
+    std::string output;
+    std::deque<Step> steps;      // sent and unanswered requests that restore the connection's state
+    std::size_t ahead = 0;       // bytes of the next, incomplete request that have already been sent
+    bool held_back = false;      // the session keeps the next complete request from being sent
+    bool awaits_stream = false;  // the newest request is SYNC or PSYNC
+    bool raw = false;            // the client's bytes are passed on unparsed: after a protocol error, and for a replica
+
+    // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
+    // to a later request proves that they have all arrived.
+    enum class Backlog : std::uint8_t { kNone, kPossible, kBeingChecked } backlog = Backlog::kNone;
+
+    resp::ReplyScanner scanner;
+    std::string partial;  // the beginning of an incomplete reply
+    // Without a session: the number of requests at the front of `queue_` whose outcome is known. The first was refused.
+    std::size_t settled = 0;
+  };
+
+  [[nodiscard]] std::string_view unanswered() const { return std::string_view(requests_).substr(done_); }
+  [[nodiscard]] bool may_send() const;
+  [[nodiscard]] bool is_unsupported_id(const Request& request) const;
+  void send_unfinished();
+  [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
+  [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size,
+                                 bool recorded = false);
+  [[nodiscard]] bool begin_reply(char type);
+  void begin_passing();
+  void take(std::string_view reply);
+  [[nodiscard]] bool is_push(std::string_view reply) const;
+  [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
+  [[nodiscard]] bool answer_front(std::string_view reply);
+  void push(std::string_view message);
+  void end_output(Output::Kind kind);
+  void rewind();
+  void drop_answered();
+  void check_invariants() const;
+
+  void on_handshake_reply(std::string_view reply);
+  void rebuild();
+  void send_step(Step step);
+  void on_step_reply(std::string_view reply);
+  void finish_rebuild();
+  void on_note(const Note& note);
+  void on_deferral();
+  [[nodiscard]] bool must_stay_writable() const;
+  void on_refusal(std::string_view reply);
+  void note_leader(std::string_view refusal);
+  [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }
+  [[nodiscard]] bool ends_with_leader() const;
+  void leave_leader();
+  void on_outcome(std::string_view reply);
+  void answer_abandoned();
+  void answer_whole(std::string_view reply);
+  void answer_unsent(std::string_view refusal);
+
+  void settle(Request& request, std::string_view reply);
+  [[nodiscard]] bool resends_by_id(const Request& request) const;
+
+  std::uint64_t now_ms_ = 0;
+  std::uint64_t input_ms_ = 0;  // when the client last sent something
+  bool half_closed_ = false;
+  bool gave_up_ = false;  // the client waited for a reply before it half-closed
+  bool over_ = false;
+  bool streams_ = false;  // the node's bytes are a replication stream, and are passed on unparsed
+
+  Handshake handshake_;
+  Link link_;
+  std::uint64_t last_input_ms_ = 0;
+
+  // The search for the next leader.
+  bool wants_another_ = false;
+  bool searching_ = false;    // the last leader has refused or failed, and no other has accepted the handshake yet
+  bool planned_ = false;      // the last leader was left after it had announced a transfer
+  bool has_refused_ = false;  // `give_up` has answered a request since the last accepted handshake
+  std::string leader_;
+  bool lost_ = false;  // the connection to the last leader broke or timed out, instead of being left by the proxy
+  std::optional<std::uint64_t> gap_began_ms_;  // the time since which published messages could not reach the client
+
+  std::string requests_;    // the client's requests: answered ones, then sent ones, then unparsed input
+  std::size_t done_ = 0;    // bytes at the front of `requests_` that have been answered
+  std::size_t parsed_ = 0;  // bytes at the front of `requests_` that have been sent as complete requests
+  std::deque<Request> queue_;
+  Oldest oldest_;
+  WriteSession session_;
+  IdResends ids_;
+  // The previous leader's queue, until the next one has said which of its requests have run.
+  std::deque<Request> abandoned_;
+  ConnectionState sent_;      // the connection's state if all sent requests succeed
+  ConnectionState answered_;  // the connection's state after the answered requests
+  // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
+  bool sent_is_stale_ = false;
+
+  ReplyMatcher matcher_;
+  bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered
+  bool passing_shown_ = false;
+
+  std::uint64_t bytes_in_ = 0;
+  std::uint64_t bytes_in_when_read_ = 0;
+  std::string to_client_;
+  std::uint64_t awaits_router_until_ms_ = 0;
+  bool routed_ = false;
+  bool misrouted_ = false;     // a request was for another shard, and the router has not resumed the connection since
+  bool defers_state_ = false;  // the client has been told of state that no leader of this shard has accepted yet
+  bool missed_invalidations_ = false;  // that has happened, and the client has not been told to flush its cache since
+  std::vector<Output> outputs_;
+};
+
+}  // namespace redraft::proxy

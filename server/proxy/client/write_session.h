@@ -1,0 +1,104 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "server/commands/command.h"
+#include "server/proxy/client/connection_state.h"
+
+namespace redraft::proxy {
+
+// The proxy's side of a session (docs/internals/decisions/0031-proxy-sessions.md). It numbers the requests of one
+// connection as the leader does, confirms their replies, and holds a write back while an earlier reply could not be
+// recovered after a failover. That only saves a round trip: the leader decides what it logs, and defers a write that
+// comes too early. In all functions, `in_flight` is the number of requests that are sent and unanswered.
+class WriteSession {
+ public:
+  enum class Kind : std::uint8_t {
+    kLogged,       // it may write, and the session has its reply before a later write runs
+    kRead,         // a simple read, which the leader may log if it is told that a write follows
+    kPredictable,  // the reply is +OK or +QUEUED, unless the session has another
+    kRepeatable,   // its reply cannot be recovered, but it can run again if no later write has run
+    kUnrecorded,   // it has an effect of which the session knows nothing, or there is no session
+  };
+
+  static constexpr std::string_view kEndRequest = "*3\r\n$6\r\nCLIENT\r\n$7\r\nPROXIED\r\n$3\r\nEND\r\n";
+  static constexpr std::string_view kRetryRequest = "*3\r\n$6\r\nCLIENT\r\n$7\r\nPROXIED\r\n$5\r\nRETRY\r\n";
+  static constexpr std::size_t kInFlightMax = 2048;
+
+  // ---- Beginning and ending
+  // Call it when the connection's state has been sent to a leader. `offered` is true if that leader knows sessions.
+  void connected(bool offered) { offered_ = needs_begin_ = offered; }
+  // Call it when the leader has announced a new term or feature level.
+  void renew() { needs_begin_ = offered_; }
+  void set_wanted(bool wanted) {
+    needs_begin_ = (std::exchange(wanted_, wanted) != wanted && offered_) || needs_begin_;
+  }
+  [[nodiscard]] bool needs_begin() const { return needs_begin_; }
+  // Returns the request that begins a session at the current leader, and ends the previous one. With `misrouted`, the
+  // leader refuses requests for data until the router resumes, as the previous leader did.
+  [[nodiscard]] std::string begin_request(bool misrouted);
+  // Takes the reply to `begin_request`, and ignores other replies.
+  void on_step_reply(std::string_view reply);
+  [[nodiscard]] bool active() const { return active_; }
+  // Returns true if the leader may answer a request with kDeferred.
+  [[nodiscard]] bool may_defer() const { return active_ && leader_defers_; }
+  // Call it for kDeferred. The session begins again, which confirms all replies.
+  void deferred();
+  // Call it when the connection to the leader ends.
+  void leave() { offered_ = active_ = needs_begin_ = false; }
+  // Returns the request that asks the next leader for the replies that the last one has not delivered.
+  [[nodiscard]] std::string outcome_request() const;
+  // Gives the session up, because the client has gone. Returns true if the leader is to be sent kEndRequest.
+  [[nodiscard]] bool end();
+
+  // ---- Requests
+  // `state` is the connection's state before the request. `routed` is true with several shards.
+  [[nodiscard]] Kind kind_of(const commands::Command& command, const ConnectionState& state, bool routed) const;
+  // Returns false if the next request must wait for replies, and otherwise counts it as sent. `is_begun` is true if the
+  // leader has the beginning of the request already, so that no preface can precede it.
+  [[nodiscard]] bool admit(Kind kind, std::size_t in_flight, bool is_begun);
+  void answered(std::string_view reply);
+  void pushed(std::string_view message) { bytes_since_write_ += message.size(); }
+  // Returns what the leader must get before the requests that were admitted since the last call, or an empty string.
+  // With `confirms_all`, it confirms even a few short replies.
+  [[nodiscard]] std::string take_preface(bool confirms_all = false);
+
+  // ---- A client that does not read. Its stored replies use the budget of all sessions, so the proxy reads and
+  // confirms them, and sends no further write.
+  void set_paused(bool paused) { paused_ = paused; }
+  [[nodiscard]] bool paused() const { return paused_; }
+  [[nodiscard]] bool awaits_stored_reply() const;
+
+ private:
+  bool wanted_ = true;
+  bool offered_ = false;
+  bool active_ = false;
+  bool needs_begin_ = false;
+  bool leader_renames_ = false;
+  bool leader_defers_ = false;
+  bool paused_ = false;
+  std::uint64_t term_ = 0;  // of the active session, or else of the last one
+  std::uint64_t connection_ = 0;
+
+  // The numbers of requests.
+  std::uint64_t began_ = 0;  // the last one before the session
+  std::uint64_t answered_ = 0;
+  std::uint64_t unrecoverable_ = 0;   // the newest whose reply the session would lack
+  std::uint64_t new_read_ = 0;        // the newest simple read since the last preface
+  std::uint64_t write_ = 0;           // the newest logged request
+  std::uint64_t sent_write_ = 0;      // the same without one that is held back
+  std::uint64_t prefaced_write_ = 0;  // `write_` at the last preface
+  std::uint64_t recorded_ = 0;        // the newest that is not kUnrecorded
+
+  std::size_t unconfirmed_bytes_ = 0;  // an estimate of what the leader holds until the next preface
+  std::size_t bytes_since_write_ = 0;  // of the replies that have arrived since a logged request was sent
+  // A write is held back while this many requests are in flight. The window shrinks when a request is deferred, so that
+  // a long pipeline is not sent again and again.
+  std::size_t window_ = kInFlightMax;
+};
+
+}  // namespace redraft::proxy

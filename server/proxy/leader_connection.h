@@ -1,0 +1,72 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/proxy/client/proxied_connection.h"
+#include "server/proxy/stream.h"
+#include "server/proxy/upstream.h"
+
+namespace redraft::proxy {
+
+// One client's ProxiedConnection to one shard, and its socket. The link finds that shard's leader and follows it.
+class LeaderConnection final : public Stream::Owner {
+ public:
+  // The client that the link belongs to.
+  class Client {
+   public:
+    virtual ~Client() = default;
+    // Asks for a call of `follow_leader` and `exchange` at the end of this event loop iteration.
+    virtual void schedule() = 0;
+    virtual void give_up(std::string_view why) = 0;
+    [[nodiscard]] virtual bool unread() const = 0;
+  };
+
+  LeaderConnection(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream);
+
+  [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
+  [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
+  // Connects to the presumed leader.
+  void start();
+  // Handles timeouts and retries. Called ten times a second.
+  void advance(std::uint64_t now_ms);
+  // These act on all events since the last call. They must not be called from a socket's callback.
+  void follow_leader();
+  void exchange();
+  // Pauses, resumes or half-closes the socket. Call it after the client has been sent its replies.
+  void update_socket();
+  // Closes the socket for good. The leader is told that it can drop the session at once.
+  void disconnect();
+
+ private:
+  void on_data(Stream& stream, std::string_view bytes) override;
+  void ended(Stream& stream) override;
+  void failed(Stream& stream) override { ended(stream); }
+  void written(Stream&) override { client_.schedule(); }
+
+  [[nodiscard]] std::optional<KnownLeader> known_leader() const;
+  [[nodiscard]] bool reads() const;
+  void watch_leader();
+  void connect(const std::string& leader);
+  void connected(std::unique_ptr<Stream> stream);
+
+  const ShardId shard_;
+  Client& client_;
+  Upstream& upstream_;
+  ProxiedConnection proxied_;
+  std::unique_ptr<Stream> leader_;
+  Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
+  std::uint64_t now_ms_ = 0;
+  std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
+  std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
+  std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
+  std::uint32_t redirects_ = 0;      // consecutive redirects
+  bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
+  bool leader_gone_ = false;
+  std::string mismatch_;  // the error for clients while an unexpected node answers at the leader's address
+};
+
+}  // namespace redraft::proxy

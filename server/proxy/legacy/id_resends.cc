@@ -1,0 +1,62 @@
+#include "server/proxy/legacy/id_resends.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "resp/parser.h"
+#include "resp/request.h"
+#include "server/commands/scripts.h"
+#include "server/proxy/client/request_kinds.h"
+#include "server/proxy/link/node_protocol.h"
+#include "server/store/idempotency_table.h"
+
+namespace redraft::proxy {
+
+void IdResends::on_accepted(const Handshake& handshake, std::uint64_t now_ms) {
+  leader_takes_ids_ = !handshake.is_first_release();
+  wall_ms_ = handshake.wall_ms();
+  accepted_ms_ = now_ms;
+}
+
+void IdResends::describe(SentRequest& request, const ConnectionState& state) const {
+  request.has_id = request.in_doubt && state.has_id() && leader_takes_ids_;
+  if (!request.has_id) return;
+  // The leader does not run a resent request with an id of the proxy after a later one (CLIENT PROXIED RESENDS).
+  request.may_leave_id_unused = (commands::is_script_call(*request.command) && !is_of_proxy(state)) ||
+                                commands::may_block(*request.command) || state.transaction_has_script();
+}
+
+// A resent read could see the effect of a later write that may already have run, so such a write is not resent. The
+// same holds after a request that may have left its id unused, and would then run again.
+void IdResends::choose(std::deque<SentRequest>& requests) {
+  if (std::ranges::any_of(requests, [](const SentRequest& one) { return one.has_id && one.in_doubt; })) ++doubts_;
+  bool repeats = false;
+  for (SentRequest& request : requests) {
+    const bool is_lost = request.in_doubt && request.reply.empty();
+    if (request.discards || (request.in_doubt && !(is_lost && request.has_id))) continue;
+    if (is_lost && !repeats) request.in_doubt = false;
+    repeats = repeats || request.may_leave_id_unused || !(is_lost || request.queued || prepares(*request.command));
+  }
+}
+
+std::string IdResends::announcement(const ConnectionState& state, std::string_view requests) const {
+  if (doubts_ == 0 || requests.empty()) return {};
+  const std::string all = state.once_request() + std::string(requests);
+  std::vector<std::string> words{"CLIENT", "PROXIED", "RESENDS"};
+  std::size_t count = 0;
+  auto parser = resp::RequestParser::without_limits();
+  for (std::string_view left = all; begins_with_request(parser, left); left.remove_prefix(parser.consumed())) {
+    if (command_of(parser.arguments()).id != commands::CommandId::kClientOnce) continue;
+    if (const auto id = store::IdempotencyTable::read(parser.arguments()[2])) {
+      words.insert(words.end(), {std::to_string(id->made_ms), std::to_string(id->hash)});
+      ++count;
+    }
+  }
+  return count < 2 ? std::string() : resp::encode_request(std::vector<std::string_view>(words.begin(), words.end()));
+}
+
+bool IdResends::is_of_proxy(const ConnectionState& state) {
+  return state.once_request().find(kProxyIdTag) != std::string::npos;
+}
+
+}  // namespace redraft::proxy

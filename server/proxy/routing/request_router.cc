@@ -1,0 +1,472 @@
+#include "server/proxy/routing/request_router.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/check.h"
+#include "server/proxy/client/request_kinds.h"
+#include "server/proxy/link/node_protocol.h"
+
+namespace redraft::proxy {
+namespace {
+
+using commands::CommandId;
+
+constexpr std::size_t kGroupsMax = 8192;
+// The smallest value of proto-max-bulk-len and client-query-buffer-limit. Only a leader knows whether it accepts more.
+constexpr std::size_t kRequestBufferedMax = std::size_t{1} << 20;
+// A client is closed if this many bytes of messages wait for a reply from a slow shard, as Redis closes a slow
+// subscriber.
+constexpr std::size_t kHeldPushBytesMax = std::size_t{32} << 20;
+// While the shards disagree about a slot, a request follows a few redirects at once and then one at each pause.
+constexpr std::uint32_t kQuickRedirects = 3;
+constexpr std::uint32_t kSlotRedirectsMax = 50;
+constexpr std::uint64_t kRedirectPause_ms = 50;
+constexpr std::uint64_t kClientIdWait_ms = 1000;
+constexpr std::uint64_t kBlockedAfter_ms = 100;  // a blocking command without a reply for this long has blocked
+
+constexpr std::string_view kSlotMovedError = "-TRYAGAIN The command did not run, because its slot has just moved\r\n";
+constexpr std::string_view kNoOwnerError = "-CLUSTERDOWN Hash slot not served\r\n";
+constexpr std::string_view kNoReplicasError =
+    "-ERR The proxy port cannot replicate several shards: connect to the main port of each shard\r\n";
+
+// Returns true if no command for another shard may be in flight with this group, even with proxy-pipeline-order shard.
+bool runs_alone(const RequestGroup& group) {
+  return group.spans_shards || commands::may_block(*group.command);
+}
+
+bool is_refused(const RequestGroup& group) {
+  return std::ranges::any_of(group.replies, is_misrouted);
+}
+
+void answer_with(RequestGroup& group, std::string_view reply) {
+  group.replies.back() = reply;
+  group.progress = RequestGroup::Progress::kAnswered;
+}
+
+}  // namespace
+
+RequestRouter::RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
+                             WriteIds ids, std::uint64_t now_ms)
+    : RequestRouter(own, own.hand_over(), sockets, routes, ids, now_ms) {}
+
+RequestRouter::RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
+                             ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
+                             std::uint64_t now_ms)
+    : own_(own),
+      routes_(routes),
+      replies_(std::move(handover.replies), handover.reply_mode),
+      connections_(own, sockets, routes),
+      ids_(ids),
+      created_ms_(now_ms),
+      now_ms_(now_ms),
+      input_ms_(now_ms),
+      active_ms_(now_ms),
+      bytes_in_since_read_(handover.requests.size() + replies_.size()) {
+  grouper_.append(handover.requests);
+}
+
+// ---- The client's side
+
+void RequestRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
+  if (replies_.size() < ProxiedConnection::kWholeMax) bytes_in_since_read_ = 0;
+  bytes_in_since_read_ += bytes.size();
+  input_ms_ = active_ms_ = now_ms;
+  grouper_.append(bytes);
+}
+
+void RequestRouter::hang_up(std::uint64_t now_ms) {
+  half_closed_ = true;
+  gave_up_ = now_ms > input_ms_ + ProxiedConnection::kImmediateClose_ms;
+}
+
+bool RequestRouter::full(std::size_t bytes_max) const {
+  if (incomplete_bytes_sent_ > 0) return connections_.backlog(incomplete_shard_) > bytes_max;
+  return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
+}
+
+// Held messages do not count, because they wait for a reply that has yet to be read.
+bool RequestRouter::unread() const {
+  const std::size_t readable = replies_.size() - replies_.held_push_bytes();
+  return readable > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
+}
+
+void RequestRouter::advance(std::uint64_t now_ms) {
+  if (over_) return;
+  now_ms_ = now_ms;
+  connections_.collect(*this);
+  if (connections_.failed() && awaits_change_of_users()) return;
+  // A client that has killed itself gets the reply of the first shard that closes its connection.
+  if (connections_.failed() && shards_to_answer_ > 0 && to_all_.has_reply()) {
+    exclusive_->replies = {to_all_.merge(*exclusive_)};
+    exclusive_->progress = Progress::kAnswered;
+  }
+  if (in_flight_ == 0 && misrouted_) reroute();
+  if (in_flight_ == 0 && exclusive_ != nullptr) finish_exclusive();
+  if (exclusive_ == nullptr) connections_.follow_routes();
+  deliver();
+  over_ = over_ || connections_.failed() || replies_.held_push_bytes() > kHeldPushBytesMax;
+  if (over_) return;
+  form_groups();
+  send_groups();
+  deliver();
+  close_if_finished();
+  check_invariants();
+}
+
+void RequestRouter::check_invariants() const {
+  ensure(next_ <= groups_.size() && in_flight_ <= groups_.size(), "a group is kept until the client has its replies");
+  ensure(!groups_.empty() || group_bytes_ == 0, "a group's bytes count only while it is kept");
+  ensure(exclusive_ == nullptr || in_flight_ <= 1, "an exclusive group is in flight alone");
+}
+
+// A client that deletes its own user gets the reply, although the other shards close its connections earlier.
+bool RequestRouter::awaits_change_of_users() {
+  return exclusive_ != nullptr && exclusive_->progress == Progress::kSent &&
+         exclusive_->command->container == commands::CommandId::kAcl &&
+         !connections_.connection(exclusive_->shard).over();
+}
+
+void RequestRouter::close_if_finished() {
+  if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
+  const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
+  if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) over_ = true;
+  if (!half_closed_) return;
+  // A client that has given up on a write may have made a newer one elsewhere, so the next leader must not get it.
+  const bool awaits_error = grouper_.size_of_incomplete() == SIZE_MAX;
+  if (groups_.empty() && !awaits_error) over_ = true;
+  if (gave_up_ && connections_.awaits_leader()) over_ = true;
+  if (groups_.empty()) return;
+  // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need
+  // the connection, it stays open until the command has blocked. A leader of release 0.3.0 does not report that.
+  const RequestGroup& oldest = groups_.front();
+  if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
+  ProxiedConnection& connection = connections_.connection(oldest.shard);
+  const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.open();
+  const bool blocked = gave_up_ || connection.blocked() || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
+  if ((is_last || blocked) && !connection.half_closed()) connection.hang_up();
+}
+
+// ---- Sending
+
+void RequestRouter::form_groups() {
+  if (groups_.empty()) {
+    const std::optional<ShardId> prepared = connections_.prepared_shard();
+    grouper_.set_in_transaction(prepared && connections_.state(*prepared).in_transaction());
+  }
+  // The next requests may depend on how an exclusive group ends.
+  while (groups_.size() < kGroupsMax && (groups_.empty() || !groups_.back().exclusive)) {
+    std::optional<RequestGroup> group = grouper_.next();
+    if (!group) return;
+    group->bytes_sent = std::exchange(incomplete_bytes_sent_, 0);
+    if (group->bytes_sent > 0) {
+      group->shard = incomplete_shard_;
+      group->pinned = group->exclusive = true;
+      group->batchable = false;
+    }
+    group_bytes_ += group->size = group->bytes.size();
+    groups_.push_back(std::move(*group));
+  }
+}
+
+// The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.
+bool RequestRouter::awaits_client_id() const {
+  return !own_.open() && !own_.searching() && now_ms_ < created_ms_ + kClientIdWait_ms;
+}
+
+void RequestRouter::send_groups() {
+  if (awaits_client_id()) return;
+  while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !unread() && now_ms_ >= resend_ms_) {
+    while (next_ < groups_.size() && groups_[next_].progress != Progress::kWaiting) ++next_;
+    if (groups_.empty()) return send_incomplete();
+    if (next_ == groups_.size()) return;
+    RequestGroup* const batch = may_batch() ? batch_.begin(groups_, next_, routes_) : nullptr;
+    if (!try_send(batch != nullptr ? *batch : groups_[next_])) return;
+  }
+}
+
+// A transaction would end the client's WATCH, and its reads on other shards would not be tracked.
+bool RequestRouter::may_batch() const {
+  return in_flight_ == 0 && groups_[next_].batchable && next_ + 1 < groups_.size() && routes_.orders_across_shards() &&
+         own_.state().reads_plainly() && !connections_.subscribed() && !connections_.shard_of_watches() &&
+         !connections_.prepared_shard();
+}
+
+bool RequestRouter::try_send(RequestGroup& group) {
+  // The connections' state is that of the answered requests. Only exclusive groups change it for longer.
+  const std::optional<ShardId> prepared = in_flight_ == 0 ? connections_.prepared_shard() : std::nullopt;
+  const bool ends_all = group.command->id == CommandId::kReset;
+  const bool continues = prepared && !ends_all && group.redirects == 0;
+  if (group.has_transaction && connections_.shard_of_watches()) group.exclusive = true;
+  if (continues) group.exclusive = true;
+  if (in_flight_ > 0 && group.exclusive) return false;
+  if (asks_for_stream(*group.command) && group.count == 1 && !continues && group.bytes_sent == 0) {
+    group.replies.resize(1);
+    answer_with(group, kNoReplicasError);
+    return true;
+  }
+  if (asks_for_lost_token(group) && group.count == 1 && !continues && group.bytes_sent == 0) {
+    group.replies.resize(1);
+    answer_with(group, ":0\r\n");
+    return true;
+  }
+  if (group.target == Target::kEveryShard && !continues && !group.pinned) return try_send_to_all(group);
+  const ShardId shard = continues ? *prepared : shard_for(group);
+  if (in_flight_ > 0 && !may_follow(group, shard)) return false;
+  const ConnectionState& state = connections_.connection(shard).state();
+  if (connections_.syncing()) return false;
+  if (continues && (group.command->id == CommandId::kExec || !state.in_transaction())) {
+    const std::optional<ConnectionState::Step> preparation = state.preparation();
+    group.resendable = preparation.has_value();
+    group.preparation = preparation.value_or(ConnectionState::Step{});
+  }
+  if (group.redirects == 0) preparation_writes_ = group.may_write || (continues && preparation_writes_);
+  send(group, shard);
+  return true;
+}
+
+// Returns true for a CLIENT LASTINDEX if the shard of the last write is out of reach because a shard was removed. The
+// own shard would return the token of an earlier write.
+bool RequestRouter::asks_for_lost_token(const RequestGroup& group) const {
+  return group.target == Target::kLastWrite && group.command->container == CommandId::kClient &&
+         last_write_shard_ != kOwnShard && !routes_.others().contains(last_write_shard_);
+}
+
+bool RequestRouter::try_send_to_all(RequestGroup& group) {
+  for (const auto& [shard, leader] : routes_.others()) connections_.connection(shard);
+  if (connections_.syncing()) return false;
+  if (group.count > 1) return send(group, kOwnShard), true;
+  to_all_.begin(group);
+  std::string request = std::exchange(group.bytes, to_all_.request_for(kOwnShard, group.bytes));
+  send(group, kOwnShard);
+  group.bytes = std::move(request);
+  shards_to_answer_ = routes_.others().size() + 1;
+  for (const auto& [shard, leader] : routes_.others())
+    connections_.send(shard, group, to_all_.request_for(shard, group.bytes), 1);
+  return true;
+}
+
+ShardId RequestRouter::shard_for(const RequestGroup& group) const {
+  if (group.pinned) return group.shard;
+  if (group.command->id == CommandId::kReset) return kOwnShard;
+  // In RESP2 a subscriber may send few commands, and only that shard refuses the others.
+  if (connections_.subscribed() && (!own_.state().resp3() || (group.has_transaction && group.exclusive))) {
+    return connections_.shard_of_channels();
+  }
+  if (group.has_transaction || group.command->id == CommandId::kWatch || group.target == Target::kWatches) {
+    if (const std::optional<ShardId> watching = connections_.shard_of_watches()) return *watching;
+  }
+  switch (group.target) {
+    case Target::kSlot:
+      return routes_.owner_of(group.slot);
+    case Target::kChannels:
+      return connections_.shard_of_channels();
+    case Target::kCursor:
+      return routes_.owner_of_cursor(group.slot);
+    case Target::kLastWrite:
+      return routes_.others().contains(last_write_shard_) ? last_write_shard_ : kOwnShard;
+    case Target::kAnyShard:
+      return in_flight_ > 0 ? last_shard_ : kOwnShard;
+    default:
+      return kOwnShard;
+  }
+}
+
+// A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
+bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
+  if (ids_.holds_next_group()) return false;
+  if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
+  if (routes_.orders_across_shards()) return shard == last_shard_;
+  if (routes_version_ != routes_.version()) return false;  // a request for the same slot may be at its previous owner
+  return !runs_alone(group) && !last_runs_alone_ && (shard == last_shard_ || last_target_ != Target::kChannels);
+}
+
+void RequestRouter::send(RequestGroup& group, ShardId shard) {
+  ensure(group.progress == Progress::kWaiting, "a group is sent again only after its replies have been examined");
+  ensure(exclusive_ == nullptr && !misrouted_, "no group overtakes an exclusive or a refused one");
+  const bool repeats_preparation = group.redirects > 0 && !group.preparation.request.empty();
+  const std::size_t bytes_sent = std::exchange(group.bytes_sent, 0);
+  group.replies_to_skip = repeats_preparation ? group.preparation.replies : 0;
+  group.replies.clear();
+  group.progress = Progress::kSent;
+  group.shard = last_shard_ = shard;
+  group.sent_ms = now_ms_;
+  group.watching = connections_.state(shard).is_watching();
+  last_target_ = group.target;
+  last_runs_alone_ = runs_alone(group);
+  if (in_flight_ == 0) routes_version_ = routes_.version();
+  if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
+  if (repeats_preparation && preparation_writes_) last_write_shard_ = shard;
+  if (group.exclusive) exclusive_ = &group;
+  send_id(group);
+  ++in_flight_;
+  const std::size_t count = (repeats_preparation ? group.preparation.replies : 0) + group.count;
+  if (repeats_preparation) {
+    connections_.send(shard, group, scripts_.prepare(group.preparation.request + group.bytes, shard), count);
+  } else if (group.has_script && bytes_sent == 0) {
+    connections_.send(shard, group, scripts_.prepare(group.bytes, shard), count);
+  } else {
+    connections_.send(shard, group, std::string_view(group.bytes).substr(bytes_sent), count);
+  }
+}
+
+// Forwards an incomplete request that may exceed a leader's limits, or that is malformed. The leader reports the error.
+void RequestRouter::send_incomplete() {
+  const std::string_view begun = grouper_.rest();
+  if (begun.size() <= incomplete_bytes_sent_) return;
+  if (incomplete_bytes_sent_ == 0) {
+    const bool is_short = grouper_.size_of_incomplete() <= kRequestBufferedMax;
+    if (is_short && (own_.authenticated() || !exceeds_limits_before_login(begun))) return;
+    incomplete_shard_ = connections_.prepared_shard().value_or(shard_for(grouper_.describe_incomplete()));
+    if (!own_.authenticated()) incomplete_shard_ = kOwnShard;
+  }
+  ProxiedConnection& connection = connections_.connection(incomplete_shard_);
+  if (connections_.syncing()) return;
+  grouper_.isolate_next();
+  connection.from_client(begun.substr(std::exchange(incomplete_bytes_sent_, begun.size())));
+}
+
+// ---- Replies
+
+void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string reply) {
+  ensure(group.progress == Progress::kSent && in_flight_ > 0, "a reply belongs to a group that is in flight");
+  if (group.replies_to_skip > 0) {
+    --group.replies_to_skip;
+    return;
+  }
+  // The last messages of a subscription must precede the reply that ends it.
+  if (&group == exclusive_ && !group.command->has(commands::kSubscribes)) replies_.release_pushes();
+  if (shards_to_answer_ > 0) {
+    to_all_.add(shard, std::move(reply));
+    if (--shards_to_answer_ > 0) return;
+    if (to_all_.finish_survey(group)) {
+      group.progress = Progress::kWaiting;
+      in_flight_ = next_ = 0;
+      return;
+    }
+    group.replies = {to_all_.merge(group)};
+  } else {
+    misrouted_ = misrouted_ || is_misrouted(reply);
+    group.replies.push_back(std::move(reply));
+    if (group.replies.size() < group.count) return;
+  }
+  group.progress = Progress::kAnswered;
+  --in_flight_;
+  if (!group.id.request.empty()) resend_if_id_is_refused(group);
+}
+
+void RequestRouter::finish_exclusive() {
+  RequestGroup& group = *std::exchange(exclusive_, nullptr);
+  if (batch_.is(group)) {
+    WriteIds::conclude(group);
+    over_ = !batch_.finish();
+    return;
+  }
+  if (group.progress != Progress::kAnswered) return;
+  const CommandId id = group.command->id;
+  if (id == CommandId::kAuth || id == CommandId::kHello || id == CommandId::kReset) batch_.forget_permission();
+  const bool was_reset = id == CommandId::kReset && group.replies.back() == "+RESET\r\n";
+  if (group.has_transaction && !connections_.subscribed()) connections_.move_subscriptions_home();
+  was_reset ? connections_.reset() : connections_.spread_state(group.shard);
+}
+
+// Decides about the refused groups, once all others are answered. Groups after a refused one on the same shard have
+// been refused too, or have only read, and are sent again with it. The error of a write that was resent under an id is
+// final, because later writes may have run before the leader changed.
+void RequestRouter::reroute() {
+  misrouted_ = false;
+  next_ = 0;
+  if (exclusive_ != nullptr && batch_.is(*exclusive_)) {
+    connections_.resume(exclusive_->shard);
+    return;
+  }
+  std::map<ShardId, std::size_t> overtaken_until = ends_of_writes();
+  std::set<ShardId> refusing;
+  for (std::size_t i = 0; i < groups_.size(); ++i) {
+    RequestGroup& group = groups_[i];
+    if (group.progress != Progress::kAnswered) continue;
+    const bool overtaken = i < overtaken_until[group.shard];
+    if (is_refused(group)) {
+      if (refusing.insert(group.shard).second) connections_.resume(group.shard);
+      redirect(group, overtaken);
+    } else if (refusing.contains(group.shard) && !overtaken && !group.id.may_have_run) {
+      group.progress = Progress::kWaiting;
+    }
+  }
+}
+
+void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
+  scripts_.forget(group.shard);
+  const std::optional<Misrouted> hint = parse_misrouted(group.replies.back());
+  const bool is_exec = group.command->id == CommandId::kExec;
+  // Commands that seemed to be queued were run directly if MULTI has failed.
+  const bool only_last = is_misrouted(group.replies.back()) && (is_exec || !group.has_transaction);
+  for (std::string& reply : group.replies) {
+    if (is_misrouted(reply)) reply = kSlotMovedError;
+  }
+  if (overtaken || !only_last || !group.resendable) return;
+  if (group.watching && (is_exec || group.command->id == CommandId::kWatch)) {
+    // The watched keys cannot follow the transaction to another shard.
+    ProxiedConnection& connection = connections_.connection(group.shard);
+    if (!is_exec) connection.break_watch();
+    return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : std::string("+OK\r\n"));
+  }
+  if (now_ms_ > group.sent_ms + kBlockedAfter_ms && commands::may_block(*group.command)) group.redirects = 0;
+  // A refusal without a hint is caused by an earlier request, so it does not count toward this one's limit.
+  if (hint || group.redirects == 0) ++group.redirects;
+  if (group.redirects > kSlotRedirectsMax) return answer_with(group, kNoOwnerError);
+  group.progress = Progress::kWaiting;
+  group.pinned = hint.has_value();
+  if (!hint) return;
+  group.shard = routes_.learn(hint->slot, hint->shard);
+  group.batchable = false;
+  if (group.redirects > kQuickRedirects) resend_ms_ = now_ms_ + kRedirectPause_ms;
+}
+
+// The reply to a command that changes the state waits until all shards have that state.
+void RequestRouter::deliver() {
+  if (connections_.syncing() && !connections_.failed()) return;
+  while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
+    if (misrouted_ && is_refused(groups_.front())) break;
+    WriteIds::conclude(groups_.front());
+    if (!replies_.write(groups_.front())) over_ = true;
+    group_bytes_ -= groups_.front().size;
+    groups_.pop_front();
+    next_ -= next_ > 0 ? 1 : 0;
+  }
+  // An invalidation must not overtake the reply that it invalidates.
+  const auto is_answered = [](const RequestGroup& group) { return group.progress == Progress::kAnswered; };
+  if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
+}
+
+// ---- Shards below feature level 4
+
+void RequestRouter::send_id(RequestGroup& group) {
+  const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};
+  ids_.sending(group, position, routes_, connections_.connection(group.shard).id_resends(), now_ms_);
+  if (group.id.request.empty()) return;
+  ++group.replies_to_skip;
+  connections_.send(group.shard, group, group.id.request, 1);
+}
+
+void RequestRouter::resend_if_id_is_refused(RequestGroup& group) {
+  if (!ids_.answered(group, connections_.connection(group.shard).id_resends(), now_ms_)) return;
+  group.progress = Progress::kWaiting;
+  next_ = 0;
+}
+
+// Returns for each shard the position after the last group that has written. The next leader of an earlier release is
+// not told of a refusal, and runs the writes that follow it. The refused group then fails, to keep the order.
+std::map<ShardId, std::size_t> RequestRouter::ends_of_writes() const {
+  std::map<ShardId, std::size_t> ends;
+  for (std::size_t i = 0; i < groups_.size(); ++i) {
+    const RequestGroup& group = groups_[i];
+    if (group.progress != Progress::kAnswered || !group.may_write || is_refused(group)) continue;
+    if (!is_error_without_effect(*group.command, group.replies.back())) ends[group.shard] = i + 1;
+  }
+  return ends;
+}
+
+}  // namespace redraft::proxy

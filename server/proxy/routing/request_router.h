@@ -1,0 +1,118 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "server/proxy/legacy/write_ids.h"
+#include "server/proxy/routing/every_leader_request.h"
+#include "server/proxy/routing/ordered_replies.h"
+#include "server/proxy/routing/pipeline_batch.h"
+#include "server/proxy/routing/request_groups.h"
+#include "server/proxy/routing/script_texts.h"
+#include "server/proxy/routing/shard_connections.h"
+#include "server/proxy/routing/shard_directory.h"
+
+namespace redraft::proxy {
+
+// Passes the requests of one client to the shards that serve them, so that they take effect in order and the client
+// sees one Redis (docs/internals/decisions/0027-proxy-and-shards.md). Each shard's ProxiedConnection handles that
+// shard's failovers. Like it, this class has no sockets or clock.
+class RequestRouter final : private ShardConnections::Listener {
+ public:
+  // Takes over the client of `own`, for which `can_hand_over` must be true.
+  RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
+                std::uint64_t now_ms);
+
+  void from_client(std::string_view bytes, std::uint64_t now_ms);
+  // Records that the client has half-closed its connection.
+  void hang_up(std::uint64_t now_ms);
+  // Takes the connections' replies, and sends the requests that can go now.
+  void advance(std::uint64_t now_ms);
+
+  // These have the same meaning as in ProxiedConnection.
+  [[nodiscard]] std::string& to_client() { return replies_.bytes(); }
+  [[nodiscard]] bool half_closed() const { return half_closed_; }
+  [[nodiscard]] bool over() const { return over_; }
+  [[nodiscard]] bool full(std::size_t bytes_max) const;
+  [[nodiscard]] bool unread() const;
+  [[nodiscard]] std::size_t held() const { return grouper_.rest().size() + group_bytes_ + replies_.size(); }
+
+ private:
+  using Progress = RequestGroup::Progress;
+  using Target = RequestGroup::Target;
+
+  RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
+                ShardDirectory& routes, WriteIds ids, std::uint64_t now_ms);
+
+  void form_groups();
+  void send_groups();
+  [[nodiscard]] bool awaits_client_id() const;
+  [[nodiscard]] bool may_batch() const;
+  [[nodiscard]] bool try_send(RequestGroup& group);
+  [[nodiscard]] bool asks_for_lost_token(const RequestGroup& group) const;
+  [[nodiscard]] bool try_send_to_all(RequestGroup& group);
+  [[nodiscard]] ShardId shard_for(const RequestGroup& group) const;
+  [[nodiscard]] bool may_follow(const RequestGroup& group, ShardId shard) const;
+  void send(RequestGroup& group, ShardId shard);
+  void send_incomplete();
+
+  void on_reply(RequestGroup& group, ShardId shard, std::string reply) override;
+  void on_push(std::string_view message) override { replies_.hold_push(message); }
+  void finish_exclusive();
+  void reroute();
+  void redirect(RequestGroup& group, bool overtaken);
+  void deliver();
+  [[nodiscard]] bool awaits_change_of_users();
+  void close_if_finished();
+  void check_invariants() const;
+
+  void send_id(RequestGroup& group);
+  void resend_if_id_is_refused(RequestGroup& group);
+  [[nodiscard]] std::map<ShardId, std::size_t> ends_of_writes() const;
+
+  ProxiedConnection& own_;
+  ShardDirectory& routes_;
+  RequestGrouper grouper_;
+  OrderedReplies replies_;
+  ShardConnections connections_;
+  PipelineBatch batch_;
+  EveryLeaderRequest to_all_;
+  ScriptTexts scripts_;
+  WriteIds ids_;
+
+  std::deque<RequestGroup> groups_;  // those whose replies the client has not got yet
+  std::size_t group_bytes_ = 0;
+  std::size_t next_ = 0;  // no group before this position is waiting to be sent
+  std::size_t in_flight_ = 0;
+  RequestGroup* exclusive_ = nullptr;  // the exclusive group that is in flight, or was answered in this turn
+  std::size_t shards_to_answer_ = 0;   // of a group that has gone to every shard
+  bool misrouted_ = false;             // a group was refused, so nothing is sent until all are answered
+  std::uint64_t resend_ms_ = 0;
+  std::uint64_t routes_version_ = 0;  // by which the oldest group in flight was sent
+
+  // The group that was sent last.
+  ShardId last_shard_ = kOwnShard;
+  Target last_target_ = Target::kLocalShard;
+  bool last_runs_alone_ = false;
+  ShardId last_write_shard_ = kOwnShard;
+  bool preparation_writes_ = false;  // this group, or an earlier one of its transaction, has a write
+
+  // A large request is forwarded while it arrives.
+  std::size_t incomplete_bytes_sent_ = 0;
+  ShardId incomplete_shard_ = kOwnShard;
+
+  std::uint64_t created_ms_;
+  std::uint64_t now_ms_;
+  std::uint64_t input_ms_;
+  std::uint64_t active_ms_;
+  std::uint64_t bytes_in_since_read_ = 0;
+  bool half_closed_ = false;
+  bool gave_up_ = false;  // the client waited for a reply before it half-closed
+  bool over_ = false;
+};
+
+}  // namespace redraft::proxy
