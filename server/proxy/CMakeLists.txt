@@ -1,7 +1,7 @@
 # The state of one proxied connection, without sockets. The simulator runs it too.
 add_library(proxied_connection
   client/connection_state.cc client/connection_state_shards.cc client/handshake.cc legacy/id_resends.cc client/proxied_connection.cc
-  client/proxied_connection_failover.cc client/proxied_connection_sessionless.cc link/link_proof.cc
+  client/proxied_connection_failover.cc link/link_proof.cc
   client/reply_matcher.cc client/request_kinds.cc client/write_session.cc)
 target_link_libraries(proxied_connection PUBLIC warnings basics commands resp)
 

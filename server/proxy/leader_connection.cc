@@ -153,7 +153,7 @@ void LeaderConnection::watch_leader() {
   const std::optional<KnownLeader> known = known_leader();
   const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
   // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
-  if ((!replaced && !proxied_.settling()) || proxied_.streams() || client_.unread()) {
+  if ((!replaced && !proxied_.settling()) || proxied_.replicates() || client_.unread()) {
     trusted_ms_ = now_ms_;
     return;
   }

@@ -373,7 +373,7 @@ TEST_F(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
   proxied_.connected();
   proxied_.from_leader(":2\r\n");
   proxied_.from_leader("\n+FULLRESYNC");
-  EXPECT_TRUE(proxied_.streams());
+  EXPECT_TRUE(proxied_.replicates());
   EXPECT_EQ(proxied_.to_client(), "\n+FULLRESYNC");
 }
 

@@ -15,6 +15,7 @@
 #include "server/proxy/client/connection_state.h"
 #include "server/proxy/client/handshake.h"
 #include "server/proxy/client/reply_matcher.h"
+#include "server/proxy/client/request_buffer.h"
 #include "server/proxy/client/sent_request.h"
 #include "server/proxy/client/write_session.h"
 #include "server/proxy/legacy/id_resends.h"
@@ -50,7 +51,7 @@ class ProxiedConnection {
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
   // Follows proxy-retry-writes.
   void set_retries_writes(bool retries) {
-    if (!half_closed_) session_.set_wanted(retries);
+    if (!half_closed()) session_.set_wanted(retries);
   }
 
   // ---- The client's side
@@ -59,7 +60,7 @@ class ProxiedConnection {
   // because a client that has given up on a write may have made a newer one elsewhere. They are still resent after a
   // leadership transfer if the client closed right after sending, since that client has not given up on anything.
   void hang_up();
-  [[nodiscard]] bool half_closed() const { return half_closed_; }
+  [[nodiscard]] bool half_closed() const { return client_ != Client::kConnected; }
   // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
   // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
@@ -70,7 +71,7 @@ class ProxiedConnection {
   [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
   // Returns the number of bytes of requests and replies that this object buffers.
   [[nodiscard]] std::size_t held() const {
-    return requests_.size() + link_.output.size() + to_client_.size() + link_.partial.size() + sent_.memory() +
+    return requests_.size() + stream_.output.size() + to_client_.size() + stream_.partial.size() + sent_.memory() +
            answered_.memory();
   }
   // Returns true if the client's connection must be closed once `to_client` has been written.
@@ -97,24 +98,24 @@ class ProxiedConnection {
   void closed();
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
-  [[nodiscard]] std::string& to_leader() { return link_.output; }
+  [[nodiscard]] std::string& to_leader() { return stream_.output; }
   // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
-  [[nodiscard]] bool wants_another() const { return wants_another_; }
+  [[nodiscard]] bool wants_another() const { return phase_ == Phase::kLeft; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
   // `open` returns true if the node has accepted the handshake. `term` returns that leader's term, or 0 if unknown.
-  [[nodiscard]] bool open() const { return link_.open; }
+  [[nodiscard]] bool open() const { return phase_ == Phase::kOpen; }
   // Returns true while the next leader has yet to say which writes of the previous session have run.
   [[nodiscard]] bool awaits_outcome() const { return !abandoned_.empty(); }
-  [[nodiscard]] std::uint64_t term() const { return link_.open ? handshake_.term() : 0; }
+  [[nodiscard]] std::uint64_t term() const { return open() ? handshake_.term() : 0; }
   // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
-  [[nodiscard]] bool settling() const { return link_.settled > 0 || link_.successor.has_value(); }
+  [[nodiscard]] bool settling() const { return stream_.settled > 0 || stream_.successor.has_value(); }
   // Returns true if the node has announced a leadership transfer, and so is expected to answer all requests.
-  [[nodiscard]] bool transferring() const { return link_.transferring; }
+  [[nodiscard]] bool transferring() const { return stream_.transferring; }
   // Returns true if the proxy could drop its connection to the leader now without giving the client an error or
   // disconnecting it.
   [[nodiscard]] bool can_move() const;
   // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
-  [[nodiscard]] bool streams() const { return streams_; }
+  [[nodiscard]] bool replicates() const { return stream_.mode == Stream::Mode::kReplicating; }
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
   // is answered normally.
   void give_up(std::string_view why);
@@ -148,21 +149,47 @@ class ProxiedConnection {
   // connection. Returns true if they now count as done without a reply, so that the next leader is given that state.
   [[nodiscard]] bool defer_state_if_silent();
   // Records that the shard's last known leader could not be reached.
-  void note_unreachable() { searching_ = true; }
+  void note_unreachable() {
+    if (phase_ == Phase::kFirstContact) phase_ = Phase::kSearching;
+  }
   void break_watch();
   [[nodiscard]] std::vector<Output>& outputs() { return outputs_; }
   [[nodiscard]] const ConnectionState& state() const { return answered_; }
   [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
-  [[nodiscard]] bool searching() const { return searching_; }
+  [[nodiscard]] bool searching() const { return phase_ == Phase::kLeft || phase_ == Phase::kSearching; }
   // Returns true if the leader has reported that the oldest request has blocked.
   [[nodiscard]] bool blocked() const { return oldest_.blocked; }
   [[nodiscard]] const IdResends& id_resends() const { return ids_; }
-  [[nodiscard]] std::size_t unsent() const { return link_.output.size() + requests_.size() - parsed_ - link_.ahead; }
+  [[nodiscard]] std::size_t unsent() const { return stream_.output.size() + requests_.unsent().size() - stream_.ahead; }
 
  private:
   using Arguments = std::span<const std::string_view>;
   using Step = ConnectionState::Step;
   using Request = SentRequest;
+
+  enum class Client : std::uint8_t {
+    kConnected,
+    kLeftAtOnce,  // it has half-closed right after sending
+    kGaveUp,      // it has half-closed after waiting for a reply
+  };
+  enum class Phase : std::uint8_t {
+    kFirstContact,  // no node has accepted, refused or failed yet
+    kOpen,          // the node has accepted the handshake
+    kLeft,          // the proxy has to connect to another node
+    kSearching,     // a node has refused or failed, and the proxy tries the next one
+  };
+  // How the connection to the last leader has ended.
+  enum class Departure : std::uint8_t {
+    kUnplanned,
+    kPlanned,  // the leader had announced a transfer
+    kLost,     // it broke or timed out, and no leader has the connection's state yet
+  };
+  // What a shard still lacks of the state that the client has changed while the shard did not answer.
+  enum class DeferredState : std::uint8_t {
+    kNone,
+    kUnsent,    // no leader has accepted the state yet
+    kRestored,  // the client has not been told to flush its cache since
+  };
 
   // The state of the oldest unanswered request, which the proxy passes to the next leader.
   struct Oldest {
@@ -175,9 +202,23 @@ class ProxiedConnection {
     std::uint64_t doubted_ms = 0;
   };
 
-  // The state of the connection to one node. It is discarded when the proxy leaves that node.
-  struct Link {
-    bool open = false;
+  // The state of the stream to one node. It is discarded when the proxy leaves that node.
+  struct Stream {
+    enum class Mode : std::uint8_t {
+      kParsing,
+      kAwaitsReplication,  // the newest request is SYNC or PSYNC
+      kReplicating,        // the bytes of both sides are passed on unparsed
+      kMalformed,          // the client's bytes are passed on unparsed, so that the leader reports the error
+    };
+    // What becomes of the rest of a reply that is too long to buffer.
+    enum class LongReply : std::uint8_t { kNone, kShown, kSuppressed };
+
+    [[nodiscard]] bool is_raw() const { return mode == Mode::kReplicating || mode == Mode::kMalformed; }
+    void cancel_replication() {
+      if (mode == Mode::kAwaitsReplication) mode = Mode::kParsing;
+    }
+
+    Mode mode = Mode::kParsing;
     bool transferring = false;
     std::optional<std::string> successor;  // the next leader, once the node has named it in a note
 
@@ -186,8 +227,6 @@ class ProxiedConnection {
     std::deque<Step> steps;      // sent and unanswered requests that restore the connection's state
     std::size_t ahead = 0;       // bytes of the next, incomplete request that have already been sent
     bool held_back = false;      // the session keeps the next complete request from being sent
-    bool awaits_stream = false;  // the newest request is SYNC or PSYNC
-    bool raw = false;            // the client's bytes are passed on unparsed: after a protocol error, and for a replica
 
     // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
     // to a later request proves that they have all arrived.
@@ -195,11 +234,11 @@ class ProxiedConnection {
 
     resp::ReplyScanner scanner;
     std::string partial;  // the beginning of an incomplete reply
+    LongReply long_reply = LongReply::kNone;
     // Without a session: the number of requests at the front of `queue_` whose outcome is known. The first was refused.
     std::size_t settled = 0;
   };
 
-  [[nodiscard]] std::string_view unanswered() const { return std::string_view(requests_).substr(done_); }
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
@@ -215,7 +254,6 @@ class ProxiedConnection {
   void push(std::string_view message);
   void end_output(Output::Kind kind);
   void rewind();
-  void drop_answered();
   void check_invariants() const;
 
   void on_handshake_reply(std::string_view reply);
@@ -228,7 +266,9 @@ class ProxiedConnection {
   [[nodiscard]] bool must_stay_writable() const;
   void on_refusal(std::string_view reply);
   void note_leader(std::string_view refusal);
-  [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || !planned_); }
+  [[nodiscard]] bool too_late() const {
+    return client_ == Client::kGaveUp || (half_closed() && departure_ != Departure::kPlanned);
+  }
   [[nodiscard]] bool ends_with_leader() const;
   void leave_leader();
   void on_outcome(std::string_view reply);
@@ -240,51 +280,44 @@ class ProxiedConnection {
   [[nodiscard]] bool resends_by_id(const Request& request) const;
 
   std::uint64_t now_ms_ = 0;
-  std::uint64_t input_ms_ = 0;  // when the client last sent something
-  bool half_closed_ = false;
-  bool gave_up_ = false;  // the client waited for a reply before it half-closed
   bool over_ = false;
-  bool streams_ = false;  // the node's bytes are a replication stream, and are passed on unparsed
 
+  // The client.
+  Client client_ = Client::kConnected;
+  std::uint64_t input_ms_ = 0;  // when the client last sent something
+  std::uint64_t bytes_in_ = 0;
+  std::uint64_t bytes_in_when_read_ = 0;
+  std::string to_client_;
+
+  // The leader, and the search for the next one.
+  Phase phase_ = Phase::kFirstContact;
+  Departure departure_ = Departure::kUnplanned;
   Handshake handshake_;
-  Link link_;
+  Stream stream_;
   std::uint64_t last_input_ms_ = 0;
-
-  // The search for the next leader.
-  bool wants_another_ = false;
-  bool searching_ = false;    // the last leader has refused or failed, and no other has accepted the handshake yet
-  bool planned_ = false;      // the last leader was left after it had announced a transfer
-  bool has_refused_ = false;  // `give_up` has answered a request since the last accepted handshake
   std::string leader_;
-  bool lost_ = false;  // the connection to the last leader broke or timed out, instead of being left by the proxy
+  bool has_refused_ = false;                   // `give_up` has answered a request since the last accepted handshake
   std::optional<std::uint64_t> gap_began_ms_;  // the time since which published messages could not reach the client
 
-  std::string requests_;    // the client's requests: answered ones, then sent ones, then unparsed input
-  std::size_t done_ = 0;    // bytes at the front of `requests_` that have been answered
-  std::size_t parsed_ = 0;  // bytes at the front of `requests_` that have been sent as complete requests
-  std::deque<Request> queue_;
+  // The requests.
+  RequestBuffer requests_;
+  std::deque<Request> queue_;  // those that are sent and unanswered
+  // The previous leader's queue, until the next one has said which of its requests have run.
+  std::deque<Request> abandoned_;
   Oldest oldest_;
   WriteSession session_;
   IdResends ids_;
-  // The previous leader's queue, until the next one has said which of its requests have run.
-  std::deque<Request> abandoned_;
+  ReplyMatcher matcher_;
   ConnectionState sent_;      // the connection's state if all sent requests succeed
   ConnectionState answered_;  // the connection's state after the answered requests
   // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
   bool sent_is_stale_ = false;
 
-  ReplyMatcher matcher_;
-  bool passing_ = false;  // the rest of a long reply is still arriving, and is not buffered
-  bool passing_shown_ = false;
-
-  std::uint64_t bytes_in_ = 0;
-  std::uint64_t bytes_in_when_read_ = 0;
-  std::string to_client_;
-  std::uint64_t awaits_router_until_ms_ = 0;
+  // Several shards.
   bool routed_ = false;
-  bool misrouted_ = false;     // a request was for another shard, and the router has not resumed the connection since
-  bool defers_state_ = false;  // the client has been told of state that no leader of this shard has accepted yet
-  bool missed_invalidations_ = false;  // that has happened, and the client has not been told to flush its cache since
+  bool misrouted_ = false;  // a request was for another shard, and the router has not resumed the connection since
+  DeferredState deferred_state_ = DeferredState::kNone;
+  std::uint64_t awaits_router_until_ms_ = 0;
   std::vector<Output> outputs_;
 };
 

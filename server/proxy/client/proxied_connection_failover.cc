@@ -18,6 +18,8 @@ using enum commands::Where;
 
 constexpr std::uint64_t kRouterWait_ms = 1000;
 constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
+// A request with an idempotency key is resent for this long to a leader that keeps answering INDOUBT.
+constexpr std::uint64_t kDoubtMax_ms = 5000;
 constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
@@ -27,10 +29,9 @@ constexpr std::string_view kTooLate = "The command did not run: the leader chang
 }  // namespace
 
 void ProxiedConnection::hang_up() {
-  half_closed_ = true;
-  gave_up_ = now_ms_ > input_ms_ + kImmediateClose_ms;
+  client_ = now_ms_ > input_ms_ + kImmediateClose_ms ? Client::kGaveUp : Client::kLeftAtOnce;
   if (!must_stay_writable()) end_session();
-  if (searching_ && too_late()) return give_up(kTooLate);
+  if (searching() && too_late()) return give_up(kTooLate);
   send_requests();
 }
 
@@ -39,18 +40,19 @@ void ProxiedConnection::hang_up() {
 bool ProxiedConnection::must_stay_writable() const {
   if (!session_.may_defer() || queue_.empty()) return false;
   if (!commands::may_block(*queue_.front().command) || queue_.front().queued) return true;
-  const bool is_last = queue_.size() == 1 && parsed_ == requests_.size();
+  const bool is_last = queue_.size() == 1 && requests_.unsent().empty();
   return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kSurelyBlocked_ms;
 }
 
 // The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
 // and the watched keys, and gets all of them again.
 void ProxiedConnection::on_deferral() {
-  ensure(link_.ahead == 0 && !matcher_.incomplete(), "a request is deferred whole, and no incomplete one follows it");
+  ensure(stream_.ahead == 0 && !matcher_.incomplete(), "a request is deferred whole, and no incomplete one follows it");
   session_.deferred();
   queue_.clear();
-  link_.parser = resp::RequestParser::without_limits();
-  link_.held_back = link_.awaits_stream = false;
+  stream_.parser = resp::RequestParser::without_limits();
+  stream_.held_back = false;
+  stream_.cancel_replication();
   rewind();
   over_ = !answered_.keeps_transaction();
   if (over_) return;
@@ -67,8 +69,33 @@ void ProxiedConnection::on_refusal(std::string_view reply) {
   leave_leader();
 }
 
+// Records the outcome of a request that was refused, or that came after a refused one. Without a session no later
+// leader can tell what has run, so the proxy waits for the node's reply to every request.
+void ProxiedConnection::settle(Request& request, std::string_view reply) {
+  if (!refuses(request, reply)) {
+    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
+    request.in_doubt = (request.queued ? reply != "+QUEUED\r\n" : request.in_doubt) &&
+                       !is_error_without_effect(*request.command, reply) && !is_misrouted(reply);
+    request.reply = reply;
+  } else {
+    note_leader(reply);
+    request.in_doubt = request.in_doubt && is_in_doubt(reply);
+    if (is_in_doubt(reply) && stream_.settled == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
+      oldest_.doubted_ms = now_ms_;
+    }
+  }
+  if (++stream_.settled == queue_.size() && !over_) leave_leader();
+}
+
+// Returns true if a request that has got INDOUBT is sent again under its CLIENT ONCE id.
+bool ProxiedConnection::resends_by_id(const Request& request) const {
+  const bool is_final =
+      stream_.settled == 0 && oldest_.doubted_term == term() && now_ms_ > oldest_.doubted_ms + kDoubtMax_ms;
+  return request.has_id && !is_final;
+}
+
 void ProxiedConnection::note_leader(std::string_view refusal) {
-  leader_ = address_in_redirect(refusal).value_or(link_.successor.value_or(""));
+  leader_ = address_in_redirect(refusal).value_or(stream_.successor.value_or(""));
   if (is_misrouted(refusal) && !routed_) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
 }
 
@@ -77,20 +104,20 @@ bool ProxiedConnection::ends_with_leader() const {
   const auto shuts_down = [](const Request& request) { return request.command->id == CommandId::kShutdown; };
   // A request that seemed queued by MULTI may have run.
   const bool misjudged = sent_is_stale_ && !queue_.empty() && !session_.active();
-  const bool reply_is_cut = passing_ || matcher_.incomplete();
-  const bool misses_messages = answered_.subscribed() && (link_.backlog != Link::Backlog::kNone || session_.paused() ||
-                                                          is_message(link_.partial));
-  return over_ || link_.raw || reply_is_cut || misses_messages || sent_all() || misjudged ||
+  const bool reply_is_cut = stream_.long_reply != Stream::LongReply::kNone || matcher_.incomplete();
+  const bool misses_messages = answered_.subscribed() && (stream_.backlog != Stream::Backlog::kNone ||
+                                                          session_.paused() || is_message(stream_.partial));
+  return over_ || stream_.is_raw() || reply_is_cut || misses_messages || sent_all() || misjudged ||
          std::ranges::any_of(queue_, shuts_down);
 }
 
 bool ProxiedConnection::can_move() const {
   const auto gets_error = [this](const Request& one) { return one.in_doubt && !(one.recorded && session_.active()); };
-  return link_.open && !ends_with_leader() && std::ranges::none_of(queue_, gets_error);
+  return open() && !ends_with_leader() && std::ranges::none_of(queue_, gets_error);
 }
 
 void ProxiedConnection::closed() {
-  if (link_.open) handshake_.closed_by_leader();
+  if (open()) handshake_.closed_by_leader();
   last_input_ms_ = now_ms_;  // everything that the node sent has been received
   lost();
 }
@@ -100,9 +127,8 @@ void ProxiedConnection::lost() {
     over_ = true;
     return;
   }
-  if (link_.open && !gap_began_ms_) gap_began_ms_ = last_input_ms_;
-  lost_ = lost_ || link_.open;
-  planned_ = link_.transferring = false;
+  if (open() && !gap_began_ms_) gap_began_ms_ = last_input_ms_;
+  departure_ = open() || departure_ == Departure::kLost ? Departure::kLost : Departure::kUnplanned;
   leader_.clear();
   for (Request& request : queue_) {
     // A request that seemed queued may have run, if its MULTI has failed.
@@ -123,13 +149,15 @@ void ProxiedConnection::leave_leader() {
     if (!session_.active() || std::ranges::none_of(abandoned_, session_knows)) answer_abandoned();
   }
   session_.leave();
-  if (link_.open && link_.steps.empty()) planned_ = link_.transferring;
-  if (link_.open && !gap_began_ms_) gap_began_ms_ = now_ms_;
-  link_ = {};
+  if (open() && stream_.steps.empty() && departure_ != Departure::kLost) {
+    departure_ = stream_.transferring ? Departure::kPlanned : Departure::kUnplanned;
+  }
+  if (open() && !gap_began_ms_) gap_began_ms_ = now_ms_;
+  stream_ = {};
   rewind();
-  drop_answered();
+  requests_.compact();
   handshake_.abandon();
-  wants_another_ = searching_ = true;
+  phase_ = Phase::kLeft;
   if (too_late()) give_up(kTooLate);
 }
 
@@ -191,13 +219,16 @@ void ProxiedConnection::answer_unsent(std::string_view refusal) {
 }
 
 void ProxiedConnection::give_up(std::string_view why) {
-  if (link_.open) return;
+  if (open()) return;
   ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
   answer_abandoned();
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
-  const std::size_t end = half_closed_ ? SIZE_MAX : done_ + kLeaderlessMax;
-  while (!over_ && done_ < end && begins_with_request(parser, unanswered())) {
+  const std::size_t waiting = requests_.unanswered().size();
+  const auto has_refused_enough = [&] {
+    return !half_closed() && waiting - requests_.unanswered().size() >= kLeaderlessMax;
+  };
+  while (!over_ && !has_refused_enough() && begins_with_request(parser, requests_.unanswered())) {
     const Request& request =
         queue_.emplace_back(describe(command_of(parser.arguments()), parser.arguments(), parser.consumed()));
     // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
@@ -207,9 +238,8 @@ void ProxiedConnection::give_up(std::string_view why) {
     if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
     answer_unsent(echoes ? echo : refusal);
   }
-  parsed_ = done_;
-  drop_answered();
-  over_ = over_ || half_closed_;
+  requests_.compact();
+  over_ = over_ || half_closed();
 }
 
 }  // namespace redraft::proxy
