@@ -75,6 +75,11 @@ enum class Bug : std::uint8_t {
   kRepliesWithoutBudget,
   kWatchByPlace,
   kWatchRestoredFromStart,
+  // docs/internals/proxy-protocol.md
+  kCreditLost,
+  kStreamIdReused,
+  kRequestAfterSessionEnd,
+  kSilentProxyKeepsSessions,
 };
 
 struct Name {
@@ -143,6 +148,10 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kRepliesWithoutBudget, "replies-without-budget"},
     {Bug::kWatchByPlace, "watch-by-place"},
     {Bug::kWatchRestoredFromStart, "watch-restored-from-start"},
+    {Bug::kCreditLost, "credit-lost"},
+    {Bug::kStreamIdReused, "stream-id-reused"},
+    {Bug::kRequestAfterSessionEnd, "request-after-session-end"},
+    {Bug::kSilentProxyKeepsSessions, "silent-proxy-keeps-sessions"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

@@ -1,0 +1,49 @@
+#include "server/multiplex/frames.h"
+
+namespace redraft::multiplex {
+namespace {
+
+bool is_valid(FrameKind kind, StreamId stream, std::size_t size) {
+  switch (kind) {
+    case FrameKind::kData:
+      return stream != 0 && size > 0 && size <= kFrameDataMax;
+    case FrameKind::kCredit:
+      return stream != 0 && size > 0;
+    case FrameKind::kOpen:
+    case FrameKind::kFinish:
+    case FrameKind::kClose:
+      return stream != 0 && size == 0;
+    case FrameKind::kHeartbeat:
+      return stream == 0 && size == 0;
+  }
+  return false;
+}
+
+}  // namespace
+
+FrameDecoder::Outcome FrameDecoder::next(std::string_view& input, Frame& frame) {
+  if (data_left_ == 0) {
+    const std::size_t copied = input.copy(header_.data() + header_size_, kFrameHeaderSize - header_size_);
+    input.remove_prefix(copied);
+    header_size_ = (header_size_ + copied) % kFrameHeaderSize;
+    if (copied == 0 || header_size_ != 0) return Outcome::kIncomplete;
+    const auto header = load_little<std::uint64_t>(header_.data());
+    const auto kind = static_cast<FrameKind>(header & 0xff);
+    const auto stream = static_cast<StreamId>(header >> 32);
+    const std::size_t size = (header >> 8) & 0xffffff;
+    if (!is_valid(kind, stream, size)) return Outcome::kMalformed;
+    if (kind != FrameKind::kData) {
+      frame = {.kind = kind, .stream = stream, .credit = size};
+      return Outcome::kFrame;
+    }
+    data_stream_ = stream;
+    data_left_ = size;
+  }
+  if (input.empty()) return Outcome::kIncomplete;
+  frame = {.kind = FrameKind::kData, .stream = data_stream_, .data = input.substr(0, data_left_)};
+  input.remove_prefix(frame.data.size());
+  data_left_ -= frame.data.size();
+  return Outcome::kFrame;
+}
+
+}  // namespace redraft::multiplex

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/little_endian.h"
+
+// The frames of a link (docs/internals/proxy-protocol.md#frames).
+
+namespace redraft::multiplex {
+
+using StreamId = std::uint32_t;
+
+enum class FrameKind : std::uint8_t { kOpen = 1, kData, kCredit, kFinish, kClose, kHeartbeat };
+
+inline constexpr std::size_t kFrameHeaderSize = 8;
+inline constexpr std::size_t kFrameDataMax = std::size_t{64} << 10;
+inline constexpr std::string_view kHeartbeat{"\6\0\0\0\0\0\0\0", kFrameHeaderSize};
+
+// `size` is that of the data that follow, or the amount of credit. It must be below 2^24.
+inline void append_header(std::string& to, FrameKind kind, StreamId stream, std::size_t size = 0) {
+  append_little(to, std::uint64_t{stream} << 32 | std::uint64_t{size} << 8 | static_cast<std::uint8_t>(kind));
+}
+
+struct Frame {
+  FrameKind kind = FrameKind::kHeartbeat;
+  StreamId stream = 0;
+  std::size_t credit = 0;
+  std::string_view data = {};  // all of a frame's data, or the part that has arrived
+};
+
+// Decodes input that may be cut anywhere. It buffers only an incomplete header.
+class FrameDecoder {
+ public:
+  enum class Outcome : std::uint8_t { kFrame, kIncomplete, kMalformed };
+
+  // Removes the next frame from the front of `input`. With kIncomplete, `input` is empty afterwards.
+  [[nodiscard]] Outcome next(std::string_view& input, Frame& frame);
+
+ private:
+  std::array<char, kFrameHeaderSize> header_{};
+  std::size_t header_size_ = 0;
+  StreamId data_stream_ = 0;
+  std::size_t data_left_ = 0;
+};
+
+}  // namespace redraft::multiplex

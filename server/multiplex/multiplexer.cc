@@ -1,0 +1,284 @@
+#include "server/multiplex/multiplexer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/planted.h"
+
+namespace redraft::multiplex {
+namespace {
+
+// The bytes that wait for the socket before streams have to take turns. Short writes pass all the same.
+constexpr std::size_t kLinkBacklogMax = std::size_t{256} << 10;
+constexpr std::size_t kShortWriteMax = std::size_t{4} << 10;
+constexpr int kWritesPerFlush = 4;
+// Input in pieces of this size shows a bulk transfer, for which the credit grows.
+constexpr std::size_t kBulkPiece = std::size_t{16} << 10;
+constexpr std::uint64_t kSilenceMin_ms = 5 * Socket::kHeartbeatInterval_ms;
+constexpr std::uint64_t kSilencePerCheckMax_ms = 150;
+
+}  // namespace
+
+// A callback of the owner may destroy the stream, so no function uses a member after one.
+class Multiplexer::Stream final : public ByteStream {
+ public:
+  Stream(Multiplexer& link, StreamId id) : link_(&link), id_(id) { link.streams_.emplace(id, this); }
+  ~Stream() override {
+    if (link_ == nullptr) return;
+    if (sending_ != Sending::kRefused) append_header(link_->output_, FrameKind::kClose, id_);
+    link_->streams_.erase(id_);
+  }
+
+  void read(bool wanted) override {
+    if (!std::exchange(reading_, wanted)) deliver_later();
+  }
+
+  void write(std::string& bytes) override {
+    if (bytes.empty() || unsent() > 0) return;
+    if (sending_ != Sending::kOpen) return bytes.clear();
+    if (bytes.size() <= credit_ && link_->has_room_for(bytes.size())) {
+      for (std::string_view rest = bytes; !rest.empty();) rest.remove_prefix(send_frame(rest));
+      return bytes.clear();
+    }
+    output_ = std::exchange(bytes, {});
+    if (credit_ > 0) link_->senders_.push_back(id_);
+  }
+
+  [[nodiscard]] std::size_t unsent() const override { return output_.size() - sent_; }
+
+  void finish() override {
+    if (sending_ != Sending::kOpen) return;
+    sending_ = Sending::kFinished;
+    if (unsent() == 0) append_header(link_->output_, FrameKind::kFinish, id_);
+  }
+
+  // ---- Calls of the multiplexer
+
+  void take_turn() {
+    if (unsent() == 0) return;  // the other side has closed the stream
+    sent_ += send_frame(std::string_view(output_).substr(sent_));
+    if (unsent() == 0) {
+      discard_output();
+      if (sending_ == Sending::kFinished) append_header(link_->output_, FrameKind::kFinish, id_);
+    } else if (credit_ > 0) {
+      link_->senders_.push_back(id_);
+    }
+    owner().on_written();
+  }
+
+  [[nodiscard]] bool add_credit(std::size_t amount) {
+    if (credit_ == 0 && unsent() > 0) {
+      if (planted::is(planted::Bug::kCreditLost)) return true;
+      link_->senders_.push_back(id_);
+    }
+    credit_ += amount;
+    return credit_ <= kCreditMax;
+  }
+
+  [[nodiscard]] bool receive(std::string_view data) {
+    if (input_has_ended_ || inbox_.size() + uncredited_ + data.size() > window_) return false;
+    if (reading_ && inbox_.empty()) {
+      pass_on(data);
+    } else {
+      inbox_.append(data);
+    }
+    return true;
+  }
+
+  void receive_end(End end) {
+    input_has_ended_ = true;
+    pending_end_ = end;
+    if (end == End::kClosed) {
+      sending_ = Sending::kRefused;
+      if (unsent() > 0) owner().on_written();
+      discard_output();
+    }
+    if (inbox_.empty()) deliver();
+  }
+
+  void deliver() {
+    if (!reading_) return;
+    if (!inbox_.empty()) {
+      const std::string data = std::exchange(inbox_, {});
+      deliver_later();
+      return pass_on(data);
+    }
+    if (!pending_end_) return;
+    if (pending_end_ == End::kClosed) leave_link();
+    owner().on_end(*std::exchange(pending_end_, std::nullopt));
+  }
+
+  // The proxy's owners never destroy a stream in a callback, and they want the replies that have arrived.
+  void lose_link(End how) {
+    const bool is_at_proxy = !link_->accept_;
+    leave_link();
+    if (is_at_proxy && !inbox_.empty()) owner().on_data(std::exchange(inbox_, {}));
+    owner().on_end(is_at_proxy && pending_end_ == End::kClosed ? End::kClosed : how);
+  }
+
+  void leave_link() {
+    std::exchange(link_, nullptr)->streams_.erase(id_);
+    sending_ = Sending::kRefused;
+    discard_output();
+  }
+
+ private:
+  enum class Sending : std::uint8_t { kOpen, kFinished, kRefused };
+
+  std::size_t send_frame(std::string_view bytes) {
+    const std::size_t size = std::min({bytes.size(), credit_, kFrameDataMax});
+    append_header(link_->output_, FrameKind::kData, id_, size);
+    link_->output_.append(bytes.data(), size);
+    credit_ -= size;
+    return size;
+  }
+
+  void discard_output() {
+    std::string().swap(output_);
+    sent_ = 0;
+  }
+
+  void deliver_later() {
+    if (link_ != nullptr && reading_ && (!inbox_.empty() || pending_end_)) link_->resumed_.push_back(id_);
+  }
+
+  void pass_on(std::string_view data) {
+    const std::size_t growth = data.size() >= kBulkPiece ? std::min(data.size(), kCreditMax - window_) : 0;
+    window_ += growth;
+    uncredited_ += data.size() + growth;
+    if (uncredited_ >= kFirstCredit / 2 && !input_has_ended_) {
+      append_header(link_->output_, FrameKind::kCredit, id_, std::exchange(uncredited_, 0));
+    }
+    owner().on_data(data);
+  }
+
+  Multiplexer* link_;  // null once the stream has ended
+  const StreamId id_;
+
+  Sending sending_ = Sending::kOpen;
+  std::size_t credit_ = kFirstCredit;
+  std::string output_;  // waits for credit or for its turn
+  std::size_t sent_ = 0;
+
+  bool reading_ = false;
+  bool input_has_ended_ = false;
+  // The other side's credit, the data in flight, `inbox_` and `uncredited_` add up to the window.
+  std::size_t window_ = kFirstCredit;
+  std::size_t uncredited_ = 0;
+  std::string inbox_;
+  std::optional<End> pending_end_;
+};
+
+Multiplexer::Multiplexer(std::unique_ptr<Socket> socket, std::string input, Accept accept)
+    : socket_(std::move(socket)), accept_(std::move(accept)), first_input_(std::move(input)), input_(first_input_) {
+  socket_->set_owner(*this);
+  socket_->read(true);
+}
+
+Multiplexer::~Multiplexer() {
+  while (!streams_.empty()) streams_.begin()->second->leave_link();
+}
+
+// An id comes back only after 2^32 others, so no frame of its earlier stream can still be in flight.
+std::unique_ptr<ByteStream> Multiplexer::open() {
+  ensure(!end_ && !accept_, "the proxy opens streams, on a link that has not ended");
+  if (planted::is(planted::Bug::kStreamIdReused)) last_id_ = 0;
+  ++last_id_;
+  while (last_id_ == 0 || streams_.contains(last_id_)) ++last_id_;
+  append_header(output_, FrameKind::kOpen, last_id_);
+  return std::make_unique<Stream>(*this, last_id_);
+}
+
+Multiplexer::Stream* Multiplexer::find(StreamId id) const {
+  const auto found = streams_.find(id);
+  return found == streams_.end() ? nullptr : found->second;
+}
+
+// ---- Input
+
+void Multiplexer::on_data(std::string_view bytes) {
+  silent_ms_ = 0;
+  decode();
+  input_ = bytes;
+  decode();
+}
+
+void Multiplexer::decode() {
+  Frame frame;
+  while (!end_ && !input_.empty()) {
+    const FrameDecoder::Outcome outcome = decoder_.next(input_, frame);
+    if (outcome == FrameDecoder::Outcome::kIncomplete) return;
+    if (outcome == FrameDecoder::Outcome::kMalformed || !handle(frame)) end(End::kLinkBroken);
+  }
+}
+
+bool Multiplexer::handle(const Frame& frame) {
+  Stream* const stream = find(frame.stream);
+  if (frame.kind == FrameKind::kOpen) {
+    if (stream != nullptr || !accept_) return false;
+    accept_(std::make_unique<Stream>(*this, frame.stream));
+    return true;
+  }
+  if (stream == nullptr) return true;  // a heartbeat, or a frame that has crossed this side's close
+  if (frame.kind == FrameKind::kData) return stream->receive(frame.data);
+  if (frame.kind == FrameKind::kCredit) return stream->add_credit(frame.credit);
+  stream->receive_end(frame.kind == FrameKind::kFinish ? End::kFinished : End::kClosed);
+  return true;
+}
+
+void Multiplexer::deliver() {
+  decode();
+  while (!resumed_.empty()) {
+    Stream* const stream = find(resumed_.front());
+    resumed_.pop_front();
+    if (stream != nullptr) stream->deliver();
+  }
+}
+
+// ---- Output
+
+bool Multiplexer::has_room_for(std::size_t size) const {
+  return size <= kShortWriteMax || (senders_.empty() && output_.size() + socket_->unsent() + size <= kLinkBacklogMax);
+}
+
+// At least one sender gets its turn, however many short writes have come first.
+void Multiplexer::fill() {
+  const std::size_t size_max = std::max(kLinkBacklogMax, output_.size() + 1);
+  while (!senders_.empty() && output_.size() < size_max) {
+    Stream* const stream = find(senders_.front());
+    senders_.pop_front();
+    if (stream != nullptr) stream->take_turn();
+  }
+}
+
+void Multiplexer::flush() {
+  for (int i = 0; i < kWritesPerFlush && !end_ && socket_->unsent() == 0; ++i) {
+    fill();
+    if (output_.empty()) return;
+    socket_->write(output_);
+  }
+}
+
+bool Multiplexer::has_work() const {
+  if (end_) return false;
+  return !input_.empty() || !resumed_.empty() || ((!output_.empty() || !senders_.empty()) && socket_->unsent() == 0);
+}
+
+// ---- The end of the link
+
+void Multiplexer::check_silence(std::uint64_t now_ms, std::uint64_t timeout_ms) {
+  const std::uint64_t last_ms = std::exchange(checked_ms_, now_ms);
+  if (last_ms != 0) silent_ms_ += std::min(now_ms - last_ms, kSilencePerCheckMax_ms);
+  if (silent_ms_ > std::max(timeout_ms, kSilenceMin_ms)) end(End::kLinkSilent);
+}
+
+void Multiplexer::end(End how) {
+  if (end_) return;
+  end_ = how;
+  input_ = {};
+  socket_->read(false);
+  while (!streams_.empty()) streams_.begin()->second->lose_link(how);
+}
+
+}  // namespace redraft::multiplex
