@@ -99,7 +99,9 @@ std::string read_error_of(const redisReply* reply) {
 }
 
 bool reached_maxclients(const Info& info) {
-  return info.number("maxclients") > 0 && info.number("connected_clients") >= info.number("maxclients");
+  const auto limit = info.number("maxclients");
+  const auto proxied = info.number("proxied_clients");
+  return limit > 0 && (proxied >= limit || info.number("connected_clients") >= proxied + limit);
 }
 
 std::string_view certificate_error(const Info& info, const std::string& kind) {

@@ -35,6 +35,7 @@ class AcceptedLinks {
   void read_now();
   // Ends the links of silent proxies, and closes those that have ended. Must not be called from a callback.
   [[nodiscard]] std::vector<Loss> sweep(std::uint64_t now_ms, std::uint64_t timeout_ms);
+  [[nodiscard]] bool empty() const { return links_.empty(); }
   void clear() { links_.clear(); }
 
  private:

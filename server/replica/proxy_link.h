@@ -13,14 +13,13 @@
 
 namespace redraft::replica {
 
-// The protocol between a proxy port and a node is in docs/internals/decisions/0018-proxy-connections.md.
+// The protocol between a proxy port and a node is in docs/internals/proxy-protocol.md.
 
 // The address of a connection from this process's proxy port, until the proxy has named its client's address.
 inline constexpr std::string_view kProxySocketAddress = "proxy:0";
 // The error by which a node tells the proxy that it closes a client on purpose, so that the proxy does not reconnect.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";
-// An empty RESP3 attribute that a node sends before redirecting a script. It lets the proxy distinguish the redirect
-// from an error that the script itself returned.
+// An empty RESP3 attribute, with which no command can begin its reply. It marks the next error as the node's own.
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 // The error, always after kNodeSpeaks, for a request that another shard must run. The slot and that shard follow.
 inline constexpr std::string_view kMisrouted = "MISROUTED";
@@ -34,6 +33,17 @@ inline constexpr std::string_view kProxyNote = "proxy-note";
 inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
 // The end of such an id if the leader must store it even for a script that only reads.
 inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
+
+[[nodiscard]] inline bool may_steer_proxy(std::string_view error) {
+  return error.starts_with("MOVED ") || error.starts_with("CLUSTERDOWN ") || error.starts_with("INDOUBT ") ||
+         error == kDismissed;
+}
+
+// What a proxy has said and proven in CLIENT PROXIED LOCAL LINK.
+struct LinkRequest {
+  std::string name;
+  std::string identities;  // "from to"; empty for the proxy of this process
+};
 
 // A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
 // the cluster, above the ids of other connections, and exact as a JavaScript number.
@@ -99,7 +109,7 @@ struct ProxySession {
   }
 };
 
-// Says which client each request of a connection that multiplexes reads comes from (CLIENT PROXIED FOR).
+// Says which client each request comes from, on a connection on which a proxy of release 0.4.0 multiplexes reads.
 struct SharedReaders {
   static constexpr std::size_t kIdSize = sizeof(std::uint64_t);
   struct Run {

@@ -37,6 +37,9 @@ struct ClientAddress {
   bool own_process = false;  // a thread of this process: no password or rule counts
   bool tls = false;
   std::vector<std::string> certified_users = {};  // whom its certificate names; the first that exists is logged in
+  // The connection is a stream of a proxy's link. A link from another process has proven `link_identities`.
+  bool on_link = false;
+  std::string link_identities = {};
 };
 
 // Why a session's next request stays unparsed in its buffer. Several may hold at once.
@@ -54,6 +57,7 @@ enum class Hold : std::uint16_t {
   kMemory = 512,         // a write waits for eviction, or for the writes in flight to be applied
   kShards = 1024,        // the request waits for a locked key, or for other shards
   kOutcome = 2048,       // a proxy waits to learn which requests of an earlier connection have run
+  kBecomingLink = 4096,  // the host takes the connection over as a proxy's link
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -184,6 +188,20 @@ class Session {
     address_.local = local;
     address_.unix_socket = address_.unix_socket && peer.ends_with(":0");
   }
+  // Returns the address of each stream of the link that this connection becomes.
+  [[nodiscard]] ClientAddress address_of_streams() const {
+    ClientAddress streams = address_;
+    streams.certified_users.clear();
+    streams.on_link = true;
+    streams.link_identities = proxy.link_request->identities;
+    return streams;
+  }
+  // Writes an error of this node itself. On a link it marks the errors that a proxy may act on, because a command can
+  // return the same text.
+  void write_own_error(resp::Writer& reply, std::string_view error) const {
+    if (address_.on_link && may_steer_proxy(error)) reply.raw(kNodeSpeaks);
+    reply.error(error);
+  }
   // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
   [[nodiscard]] bool is_proxied_replica() const { return proxy.active && options.readonly; }
 
@@ -203,6 +221,7 @@ class Session {
   static constexpr std::size_t kUnsentMin = std::size_t{64} << 10;  // this many unsent bytes never hold a session
 
   // The host writes these.
+  void* host_client = nullptr;  // the host's own object for the connection, while that is open
   std::size_t output_sent = 0;
   std::size_t output_at_host = 0;  // bytes that the host has taken over and not written yet
   std::uint64_t bytes_out = 0;

@@ -53,6 +53,7 @@ struct ProxyState {
   // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
   std::uint64_t proven_request = 0;
   std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature
+  std::unique_ptr<LinkRequest> link_request;  // only with Hold::kBecomingLink
   std::unique_ptr<ProxyLink> link;
   std::unique_ptr<ProxySession> session;   // only with a link
   std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients

@@ -18,6 +18,7 @@ void BusyClients::serve(std::uint64_t now_us) {
   // What they were answered before the script began would have left at the end of this turn.
   for (Client* client : idle_) clients_.flush_now(*client);
   clients_.serve_idle_on_io_threads();
+  clients_.serve_idle_on_links();
   for (const std::unique_ptr<Listener>& listener : listeners_) polled_.push_back({listener->descriptor(), POLLIN, 0});
   for (const Client* client : idle_) {
     polled_.push_back({client->closed() || client->on_io_thread() ? -1 : client->descriptor(), POLLIN, 0});

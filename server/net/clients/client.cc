@@ -54,6 +54,13 @@ Client::Client(ClientOwner& clients, UniqueStream socket, replica::Session& sess
   read_or_stop();
 }
 
+Client::Client(ClientOwner& clients, std::unique_ptr<multiplex::ByteStream> stream, replica::Session& session,
+               std::uint64_t number)
+    : clients_(clients), stream_(std::move(stream)), session_(session), number_(number), read_size_(kReadMin) {
+  stream_->set_owner(*this);
+  read_or_stop();
+}
+
 void Client::pause(Pause reason) {
   pauses_ = static_cast<std::uint8_t>(pauses_ | static_cast<std::uint8_t>(reason));
   read_or_stop();
@@ -68,7 +75,9 @@ void Client::read_or_stop() {
   const bool reading = wants_input();
   if (closed() || allocating_ || reading == reading_) return;
   reading_ = reading;
-  if (on_io_thread()) {
+  if (stream_ != nullptr) {
+    stream_->read(reading);
+  } else if (on_io_thread()) {
     clients_.threads().request(*io_socket_,
                                reading ? io::IoRequest::Kind::kStartReading : io::IoRequest::Kind::kStopReading);
   } else if (reading) {
@@ -216,6 +225,7 @@ void Client::close() {
     static_cast<void>(uv_try_write(&socket_->stream, &farewell, 1));
   }
   socket_.reset();
+  stream_.reset();
 }
 
 std::unique_ptr<PassedClient> Client::pass() {
@@ -235,6 +245,7 @@ void Client::shrink_buffers() {
 }
 
 void Client::flush() {
+  if (stream_ != nullptr) return flush_to_stream();
   if (on_io_thread()) return flush_to_io_thread();
   if (closed() || session_.output_at_host > 0) return;
   std::string& output = session_.output();
@@ -375,6 +386,30 @@ bool Client::over_limit(const replica::OutputLimit& limit, std::uint64_t now_us)
   return now_us - soft_limit_since_us_ > limit.soft_seconds * 1'000'000;
 }
 
+// ---- On a link
+
+void Client::on_data(std::string_view bytes) {
+  guard([&] { take_input(bytes); });
+}
+
+// The proxy resends what a lost link has not answered, so none of it may run now.
+void Client::on_end(multiplex::End end) {
+  if (end != multiplex::End::kFinished && end != multiplex::End::kClosed) return clients_.drop(*this);
+  if (end == multiplex::End::kClosed) lose_reader();
+  hang_up();
+}
+
+void Client::flush_to_stream() {
+  std::size_t given = session_.output_at_host;
+  if (stream_->unsent() == 0 && !session_.write_failed) {
+    given += session_.output().size();
+    stream_->write(session_.output());
+  }
+  if (session_.write_failed || session_.output().empty()) empty_output();
+  session_.output_at_host = stream_->unsent();
+  wrote(given - session_.output_at_host);
+}
+
 // ---- While the socket is on an I/O thread
 //
 // All policy stays on the main loop: flow control and its time limits are decided as for other clients, based on the
@@ -384,7 +419,7 @@ void Client::switch_thread() {
   if (on_io_thread()) return clients_.threads().request(*io_socket_, io::IoRequest::Kind::kReturn);
   const bool speaks_tls = tls_ != nullptr && (tls_->has_input() || !tls_->unsent().empty());
   if (closed() || closing_ || session_.half_closed || session_.write_failed || !all_written() || speaks_tls) return;
-  if (session_.address().own_process || session_.may_move_to_proxy) return;
+  if (session_.address().own_process || session_.may_move_to_proxy || on_link()) return;
   if (reading_) uv_read_stop(&socket_->stream);
   reading_ = false;
   io_socket_ = clients_.threads().adopt(*this, descriptor(), std::move(tls_));
@@ -442,8 +477,8 @@ void Client::handle_event(const io::IoEvent& event, std::string_view bytes) {
   }
 }
 
-// Appends input from the I/O thread to the session's buffer. Accepts all of the bytes even if the buffer is full,
-// because they have already been read from the socket.
+// Appends input from the I/O thread or the link to the session's buffer. Accepts all of the bytes even if the buffer is
+// full, because they have already been read from the socket.
 void Client::take_input(std::string_view bytes) {
   if (closing_) return;
   replica::Input& input = session_.input;

@@ -7,6 +7,7 @@
 #include <span>
 #include <string_view>
 
+#include "server/multiplex/byte_stream.h"
 #include "server/net/clients/client_sink.h"
 #include "server/net/handle.h"
 #include "server/net/io/socket.h"
@@ -38,18 +39,23 @@ class ClientOwner {
   virtual void check_input(Client& client) = 0;
   // Closes a client after an error that affects only that client, and logs the reason.
   virtual void give_up(Client& client, std::string_view why) = 0;
+  // Closes a client immediately and discards its unsent replies.
+  virtual void drop(Client& client) = 0;
   // Returns whether a client may keep an emptied output buffer of this capacity until the next `sweep`.
   [[nodiscard]] virtual bool may_keep_output(Client& client, std::size_t capacity) = 0;
 };
 
-// One client connection: the socket of one replica::Session. It reads directly into the session's input buffer, and
-// writes the session's output once per event loop iteration. `Clients` owns it and decides when to close it.
-class Client {
+// One client connection: the socket of one replica::Session, or its stream of a proxy's link. It reads into the
+// session's input buffer, and writes the session's output once per event loop iteration. `Clients` owns it and decides
+// when to close it.
+class Client final : private multiplex::ByteStream::Owner {
  public:
   // Starts reading from the socket. `clients` must outlive this object. `tls` is null for a plaintext connection;
   // otherwise its handshake must be complete.
   Client(ClientOwner& clients, UniqueStream socket, replica::Session& session, std::uint64_t number,
          std::unique_ptr<tls::Codec> tls);
+  Client(ClientOwner& clients, std::unique_ptr<multiplex::ByteStream> stream, replica::Session& session,
+         std::uint64_t number);
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
@@ -79,10 +85,12 @@ class Client {
   // Closes the socket immediately. `Clients` notifies the replica later.
   void close();
 
-  // Returns the connection so that the proxy can take it over. The caller must then close this object.
+  // Returns the connection so that the proxy or a link can take it over. The caller must then close this object.
   [[nodiscard]] std::unique_ptr<PassedClient> pass();
 
-  [[nodiscard]] bool closed() const { return socket_ == nullptr; }
+  [[nodiscard]] bool closed() const { return socket_ == nullptr && stream_ == nullptr; }
+  [[nodiscard]] bool on_link() const { return session_.address().on_link; }
+  [[nodiscard]] uv_loop_t* loop() const { return socket_->handle.loop; }
 
   // Whether an I/O thread reads and writes the socket (io/threads.h).
   [[nodiscard]] bool on_io_thread() const { return io_socket_ != nullptr; }
@@ -109,6 +117,7 @@ class Client {
   [[nodiscard]] std::size_t unparsed_bytes() const { return session_.input.size(); }
 
   // The following members are bookkeeping for the class `Clients`.
+  std::size_t* count = nullptr;  // the count for maxclients that includes this client, if there is one
   bool queued_for_flush = false;
   std::size_t counted_bytes = 0;  // this client's unparsed input bytes, as last added to the total of all clients
   std::size_t kept_bytes = 0;     // capacity of the large output buffer that this client may keep while it is empty
@@ -131,6 +140,10 @@ class Client {
   static void written(uv_write_t* request, int status) noexcept;
   template <class Work>
   void guard(Work work) noexcept;
+  void on_data(std::string_view bytes) override;
+  void on_end(multiplex::End end) override;
+  void on_written() override { clients_.output_ready(*this); }
+  void flush_to_stream();
   void received(ssize_t size, const uv_buf_t& buffer);
   void take_sealed();
   void hang_up();
@@ -154,6 +167,7 @@ class Client {
   ClientOwner& clients_;
   UniqueStream socket_;
   std::unique_ptr<io::Socket> io_socket_;  // set while an I/O thread reads and writes `socket_`
+  std::unique_ptr<multiplex::ByteStream> stream_;  // set instead of `socket_` for a client on a link
   replica::Session& session_;
   std::uint64_t number_;  // position in the order of connections, never reused
   std::unique_ptr<tls::Codec> tls_;

@@ -105,46 +105,55 @@ Client* Clients::admit(UniqueStream socket, replica::ClientAddress address, std:
       return nullptr;
     }
   }
-  const bool local = address.loopback;
   if (!address.unix_socket) tune_tcp(address.fd, settings_.tcp_keepalive_s);
-  replica::Session& session = sink_.client_connected(std::move(address));
-  session.admin = admin;
-  session.may_move_to_proxy = pass_ && !session.address().unix_socket;
-  // A new session is already authenticated if the default user needs no password. Test the session, because the
-  // password in force comes from the Raft log and not from the settings.
-  if (settings_.protected_mode && !local && session.authenticated && session.user == "default") {
-    sink_.client_closed(session);
+  replica::Session* const session = open_session(std::move(address));
+  if (session == nullptr) {
     refuse(socket, tls.get(), kProtected);
     return nullptr;
   }
-  return add(std::move(socket), session, std::move(tls));
+  session->admin = admin;
+  session->may_move_to_proxy = pass_ && !session->address().unix_socket;
+  return &add(std::make_unique<Client>(*this, std::move(socket), *session, next_number_++, std::move(tls)),
+              &socket_count_);
+}
+
+// Returns null if protected-mode forbids the client.
+replica::Session* Clients::open_session(replica::ClientAddress address) {
+  const bool local = address.loopback;
+  replica::Session& session = sink_.client_connected(std::move(address));
+  // A new session is already authenticated if the default user needs no password. Test the session, because the
+  // password in force comes from the Raft log and not from the settings.
+  if (!settings_.protected_mode || local || !session.authenticated || session.user != "default") return &session;
+  sink_.client_closed(session);
+  return nullptr;
 }
 
 void Clients::accept_own(UniqueStream socket) {
-  sink_.begin_turn();
   replica::ClientAddress address = address_of(socket, "redraft-server");
-  if (address.fd < 0) return;
   address.own_process = true;
-  ++own_count_;
-  add(std::move(socket), sink_.client_connected(std::move(address)), nullptr);
+  accept_internal(std::move(socket), std::move(address));
 }
 
 void Clients::accept_proxied(UniqueStream socket, bool by_tls) {
-  sink_.begin_turn();
   replica::ClientAddress address = address_of(socket, "proxy");
   address.tls = by_tls;
-  admit(std::move(socket), std::move(address), nullptr);
+  accept_internal(std::move(socket), std::move(address));
 }
 
-Client* Clients::add(UniqueStream socket, replica::Session& session, std::unique_ptr<tls::Codec> tls) {
-  const int fd = session.address().fd;
-  const std::uint64_t number = next_number_++;
-  auto owned = std::make_unique<Client>(*this, std::move(socket), session, number, std::move(tls));
-  Client* client = owned.get();
-  if (by_fd_.size() <= static_cast<std::size_t>(fd)) by_fd_.resize(static_cast<std::size_t>(fd) + 1);
-  by_fd_[static_cast<std::size_t>(fd)] = client;
-  by_number_.emplace(number, std::move(owned));
-  if (io_.offloading()) client->switch_thread();
+void Clients::accept_internal(UniqueStream socket, replica::ClientAddress address) {
+  sink_.begin_turn();
+  if (address.fd < 0) return;
+  replica::Session& session = sink_.client_connected(std::move(address));
+  add(std::make_unique<Client>(*this, std::move(socket), session, next_number_++, nullptr), nullptr);
+}
+
+Client& Clients::add(std::unique_ptr<Client> owned, std::size_t* count) {
+  Client& client = *owned;
+  client.session().host_client = &client;
+  client.count = count;
+  if (count != nullptr) ++*count;
+  by_number_.emplace(client.number(), std::move(owned));
+  if (io_.offloading()) client.switch_thread();
   return client;
 }
 
@@ -157,14 +166,6 @@ void Clients::refuse(const UniqueStream& socket, tls::Codec* tls, std::string_vi
   const uv_buf_t line = uv_buf_init(const_cast<char*>(reason.data()), static_cast<unsigned>(reason.size()));
   static_cast<void>(uv_try_write(&socket->stream, &line, 1));
   sink_.count_rejected();
-}
-
-Client* Clients::find(const replica::Session& session) {
-  const int fd = session.address().fd;
-  if (fd < 0 || by_fd_.size() <= static_cast<std::size_t>(fd)) return nullptr;
-  Client* client = by_fd_[static_cast<std::size_t>(fd)];
-  // The file descriptor may already belong to a new connection while the replica still has the closed one's session.
-  return client != nullptr && &client->session() == &session ? client : nullptr;
 }
 
 void Clients::output_ready(replica::Session& session) {
@@ -198,6 +199,7 @@ void Clients::check_input(Client& client) {
   if (client.closed()) return;
   count_input(client);
   if (settings_.maxmemory_clients != 0) eviction_.count(client);
+  if (serves_beside_script_ && !session.idle()) client.pause(Client::Pause::kScript);
   if (is_full(client)) {
     client.session().notify_host_after_input = true;
     client.pause(Client::Pause::kFull);
@@ -313,12 +315,12 @@ void Clients::drop(Client& client) {
   unparsed_bytes_ -= client.counted_bytes;
   unsent_bytes_ -= std::exchange(client.counted_unsent, 0);
   leave_crowd(client);
-  by_fd_[static_cast<std::size_t>(client.session().address().fd)] = nullptr;
+  client.session().host_client = nullptr;
   const auto found = by_number_.find(client.number());
   ensure(found != by_number_.end(), "a client is dropped once");
   gone_.push_back(std::move(found->second));
   by_number_.erase(found);
-  if (client.session().address().own_process) --own_count_;
+  if (client.count != nullptr) --*client.count;
 }
 
 void Clients::give_up(Client& client, std::string_view why) {
@@ -337,6 +339,7 @@ void Clients::flush(Client& client) {
     pass_(client.pass());
     return drop(client);
   }
+  if (client.session().held(replica::Hold::kBecomingLink) && client.all_written()) return make_link(client);
   count_unsent(client);
   const bool unread = client.session().held(replica::Hold::kSlowReader);
   if (unread && client.counted_unsent <= replica::Session::kUnsentMin) relieved_.push_back(&client);
@@ -362,9 +365,10 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
 // are queued while this function yields to Raft are flushed in the next iteration.
 void Clients::flush(std::uint64_t now_us) {
   const std::size_t count = to_flush_.size();
-  io_.count_served(count);
+  std::size_t sockets = 0;
   for (std::size_t i = 0, work = 0; i < count; ++i) {
     Client& client = *to_flush_[i];
+    sockets += client.on_link() ? 0U : 1U;
     work += kWorkOfAWrite + client.session().output().size();
     serve(client, now_us);
     if (work < kWorkPerBreath) continue;
@@ -372,9 +376,11 @@ void Clients::flush(std::uint64_t now_us) {
     sink_.breathe();
   }
   to_flush_.erase(to_flush_.begin(), to_flush_.begin() + static_cast<std::ptrdiff_t>(count));
+  io_.count_served(sockets);
   drop_some_leaving();
   if (!crowd_.empty()) relieve_crowd();
   if (settings_.maxmemory_clients != 0) keep_memory_bound();
+  flush_links(now_us);
   io_.send_requests();
 }
 
@@ -418,7 +424,7 @@ bool Clients::may_keep_output(Client& client, std::size_t capacity) {
 
 void Clients::collect_idle(std::vector<Client*>& idle) {
   for (const auto& [number, client] : by_number_) {
-    if (client->reading() && client->session().idle()) idle.push_back(client.get());
+    if (!client->on_link() && client->reading() && client->session().idle()) idle.push_back(client.get());
   }
 }
 
@@ -438,6 +444,12 @@ void Clients::report() {
   for (std::unique_ptr<Client>& client : gone_) sink_.client_closed(client->session());
   gone_.clear();
   io_.deliver_events();
+  if (std::exchange(paused_for_script_, false)) {
+    for (const auto& [number, client] : by_number_) {
+      if (client->on_link()) client->resume(Client::Pause::kScript);
+    }
+  }
+  links_.deliver();
 }
 
 void Clients::sweep(std::uint64_t now_us) {
@@ -475,7 +487,7 @@ void Clients::sweep(std::uint64_t now_us) {
 }
 
 bool Clients::all_written() {
-  bool all = true;
+  bool all = links_.all_written();
   for (const auto& [number, client] : by_number_) {
     if (client->all_written()) continue;
     client->request_flush_notice();
@@ -491,9 +503,61 @@ void Clients::close_all() {
   crowd_.clear();
   relieved_.clear();
   gone_.clear();
+  for (const auto& [number, client] : by_number_) client->session().host_client = nullptr;
   by_number_.clear();
-  own_count_ = 0;
-  by_fd_.clear();
+  links_.clear();
+  socket_count_ = stream_count_ = 0;
+}
+
+// ---- The links of proxies
+
+void Clients::make_link(Client& client) {
+  if (client.on_io_thread()) return client.switch_thread();  // it is flushed again when it has returned
+  const replica::Session& session = client.session();
+  const std::unique_ptr<PassedClient> passed = client.pass();
+  if (!passed->fd.valid()) return give_up(client, "no file descriptor is left for the link of its proxy");
+  replica::ClientAddress address = session.address_of_streams();
+  address.fd = passed->fd.get();
+  links_.add(
+      {session.proxy.link_request->name, address.peer, address.link_identities.empty()},
+      std::make_unique<PolledSocket>(link_sockets_, client.loop(), std::move(passed->fd), std::move(passed->tls)),
+      std::move(passed->input), [this, address](auto stream) { accept_stream(std::move(stream), address); });
+  drop(client);
+}
+
+void Clients::accept_stream(std::unique_ptr<multiplex::ByteStream> stream, replica::ClientAddress address) {
+  const bool is_full = stream_count_ >= settings_.maxclients;
+  if (replica::Session* const session = is_full ? nullptr : open_session(std::move(address))) {
+    add(std::make_unique<Client>(*this, std::move(stream), *session, next_number_++), &stream_count_);
+    return;
+  }
+  std::string refusal(is_full ? kTooManyClients : kProtected);
+  stream->write(refusal);
+  sink_.count_rejected();
+}
+
+void Clients::flush_links(std::uint64_t now_us) {
+  links_.flush();
+  for (const multiplex::AcceptedLinks::Loss& loss : links_.sweep(now_us / 1000, settings_.election_timeout_ms)) {
+    say::notice("Closing the clients of the proxy at {}: {}", loss.address,
+                loss.end == multiplex::End::kLinkSilent ? "it has been silent for an election timeout"
+                                                        : "its link was closed or reset");
+  }
+}
+
+// A link is read as a whole. The input of clients that are not idle waits in their streams until the script has ended.
+void Clients::serve_idle_on_links() {
+  if (links_.empty()) return;
+  serves_beside_script_ = paused_for_script_ = true;
+  std::vector<Client*> idle;
+  for (const auto& [number, client] : by_number_) {
+    if (!client->on_link()) continue;
+    client->session().idle() ? idle.push_back(client.get()) : client->pause(Client::Pause::kScript);
+  }
+  links_.read_now();
+  for (Client* client : idle) flush_now(*client);
+  links_.flush();
+  serves_beside_script_ = false;
 }
 
 }  // namespace redraft::net

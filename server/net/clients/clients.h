@@ -13,11 +13,13 @@
 #include <unordered_map>
 #include <vector>
 
+#include "server/multiplex/accepted_links.h"
 #include "server/net/clients/client.h"
 #include "server/net/clients/client_eviction.h"
 #include "server/net/clients/client_sink.h"
 #include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
+#include "server/net/polled_socket.h"
 #include "server/replica/settings/settings.h"
 
 namespace redraft::net {
@@ -67,7 +69,8 @@ class Clients final : public ClientOwner {
   // Returns true if work is left for the next event loop iteration. After false, an I/O thread's next event wakes the
   // loop.
   [[nodiscard]] bool has_news() {
-    return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() || !io_.fall_asleep();
+    return !to_flush_.empty() || !gone_.empty() || !leaving_.empty() || !relieved_.empty() || links_.has_work() ||
+           !io_.fall_asleep();
   }
   // Closes idle, stuck and finished clients, enforces soft output limits and frees large buffers. Call it once a
   // second.
@@ -82,11 +85,12 @@ class Clients final : public ClientOwner {
   void serve_idle_on_io_threads() {
     io_.serve_idle_clients([this](Client& client) { flush_now(client); });
   }
+  void serve_idle_on_links();
   // Writes a client's output immediately, instead of at the end of the event loop iteration.
   void flush_now(Client& client);
 
-  // Returns the number of connections that count toward maxclients: all but those of this process's own threads.
-  [[nodiscard]] std::size_t count() const { return by_number_.size() - own_count_; }
+  // Returns the number of connections that count toward maxclients: all but links and those of this process.
+  [[nodiscard]] std::size_t count() const { return socket_count_; }
   // Returns the reply bytes that the kernel has not accepted yet, summed over all clients.
   [[nodiscard]] std::size_t unsent_bytes() const { return unsent_bytes_; }
 
@@ -98,16 +102,22 @@ class Clients final : public ClientOwner {
   [[nodiscard]] io::Threads& threads() override { return io_.threads(); }
   void check_input(Client& client) override;
   void give_up(Client& client, std::string_view why) override;
+  void drop(Client& client) override;
   [[nodiscard]] bool may_keep_output(Client& client, std::size_t capacity) override;
 
  private:
-  // Closes a client immediately and discards its unsent replies.
-  void drop(Client& client);
-  [[nodiscard]] Client* find(const replica::Session& session);
+  [[nodiscard]] static Client* find(const replica::Session& session) {
+    return static_cast<Client*>(session.host_client);
+  }
   [[nodiscard]] replica::ClientAddress address_of(const UniqueStream& socket, const std::string& unix_path) const;
   Client* admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls);
   void refuse(const UniqueStream& socket, tls::Codec* tls, std::string_view reason);
-  Client* add(UniqueStream socket, replica::Session& session, std::unique_ptr<tls::Codec> tls);
+  void accept_internal(UniqueStream socket, replica::ClientAddress address);
+  [[nodiscard]] replica::Session* open_session(replica::ClientAddress address);
+  void make_link(Client& client);
+  void accept_stream(std::unique_ptr<multiplex::ByteStream> stream, replica::ClientAddress address);
+  void flush_links(std::uint64_t now_us);
+  Client& add(std::unique_ptr<Client> owned, std::size_t* count);
   void serve(Client& client, std::uint64_t now_us);
   void flush(Client& client);
   void check_output(Client& client, std::uint64_t now_us);
@@ -127,9 +137,14 @@ class Clients final : public ClientOwner {
 
   ClientSink& sink_;
   const replica::Values& settings_;
-  std::vector<Client*> by_fd_;  // nullptr where no client has that descriptor
+  SocketGroup link_sockets_{[this] { sink_.begin_turn(); }};
+  multiplex::AcceptedLinks links_;
   std::unordered_map<std::uint64_t, std::unique_ptr<Client>> by_number_;
-  std::size_t own_count_ = 0;
+  // maxclients applies to each of these counts.
+  std::size_t socket_count_ = 0;
+  std::size_t stream_count_ = 0;
+  bool serves_beside_script_ = false;  // `serve_idle_on_links` is running
+  bool paused_for_script_ = false;     // it has run since the last event loop iteration began
   std::uint64_t next_number_ = 1;
   std::vector<Client*> to_flush_;
   // Unparsed input of all clients. The total may still include input that the replica has consumed since.

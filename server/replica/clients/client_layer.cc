@@ -47,6 +47,7 @@ void ClientLayer::output_taken(Session& session) {
 }
 
 void ClientLayer::closed(Session& session) {
+  proxied_.closed(session);
   while (pubsub_.forget_some(session)) host_.pump();
   tracking_.disable(session);
   monitors_.remove(session);
@@ -65,7 +66,8 @@ void ClientLayer::closed(Session& session) {
 // Admits a few local connections beyond maxclients, so that an operator can always connect.
 bool ClientLayer::admit_admin(const ClientAddress& address) const {
   constexpr std::size_t kAdminClients = 4;
-  return (address.loopback || address.unix_socket) && sessions_.count() < settings_.values().maxclients + kAdminClients;
+  const std::size_t connections = sessions_.count() - sessions_.on_links();
+  return (address.loopback || address.unix_socket) && connections < settings_.values().maxclients + kAdminClients;
 }
 
 void ClientLayer::call_done(const ServerCallDone& done) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/planted.h"
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
@@ -23,6 +24,7 @@ constexpr std::uint64_t kMissingPopPause_us = 500'000;
 constexpr std::uint64_t kReturnMin_us = 300'000;
 constexpr std::uint64_t kReturnMax_us = 1'000'000;
 constexpr std::uint64_t kMovesMax_us = 2'000'000;
+constexpr std::uint64_t kLostSubscriberKept_us = 60'000'000;
 constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
 // The bits of a rank above these hold the number of pops that were interrupted together. Earlier releases leave them 0.
 constexpr int kRankBits = 44;
@@ -94,8 +96,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     ids.clear();
     for (std::size_t i = 0; i < numbers.size(); i += 2) ids.push_back({numbers[i], numbers[i + 1]});
     return reply.ok();
-  } else if (is("missed", 1)) {
-    return missed_messages(session, numbers[0]) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
+  } else if (is("missed", 1) || is("missed", 2)) {
+    return missed_messages(session, numbers) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
   } else if (is("watched", 2)) {
     // Index 0 stands for watched keys that the proxy has lost. With 2, the next EXEC is aborted here, so that the abort
     // is stored under its CLIENT ONCE id.
@@ -113,12 +115,12 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
 // is 1 if the client uses TLS. The last number of the reply is 1 for a release with ADDRESS, SHARED, FOR and
-// sessions, and 2 if it also has WATCHES. This node's signature follows if the proxy has sent a proof.
+// sessions, 2 if it also has WATCHES, and 3 on a link. This node's signature follows if the proxy has sent a proof.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
   link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
-  if (link.client_id == 0) {
+  if (link.client_id == 0 || planted::is(planted::Bug::kRequestAfterSessionEnd)) {
     link.client_id = new_client_id();
   } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr) {
     return reply.error("ERR The client id is not available");
@@ -133,8 +135,8 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
   const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
-  reply.simple(fmt::format("{} {} {} {} 2{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
-                           signature ? ' ' + *signature : ""));
+  reply.simple(fmt::format("{} {} {} {} {}{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
+                           session.address().on_link ? 3 : 2, signature ? ' ' + *signature : ""));
   if (transferring_) note(session, {"transfer"});
 }
 
@@ -235,14 +237,24 @@ std::string ProxiedClients::leader_address(const Session& session) const {
   return leader->host + ':' + std::to_string(session.address().tls && tls_port != 0 ? tls_port : leader->port);
 }
 
-// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. The
-// subscriber was disconnected for `gap_ms` before its handshake. Any message since the start of this term also counts
-// as missed, because it may have reached the previous leader after the subscriber had left.
-bool ProxiedClients::missed_messages(const Session& session, std::uint64_t gap_ms) const {
+// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. The first
+// number says for how many milliseconds it was disconnected before its handshake. Any message since the start of this
+// term also counts as missed, because it may have reached the previous leader after the subscriber had left. The second
+// number says how many bytes it got on its last stream. If this node wrote no more, only later messages count.
+bool ProxiedClients::missed_messages(const Session& session, std::span<const std::uint64_t> numbers) {
   if (!session.subscribed()) return false;
-  const std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, gap_ms), term_began_us_);
+  std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, numbers[0]), term_began_us_);
+  const auto lost = lost_subscribers_.extract(session.client_id());
+  if (lost && numbers.size() == 2 && numbers[1] == lost.mapped().bytes_out) since_us = lost.mapped().time_us;
   return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
                                              store::Steps(group_.state().breather()));
+}
+
+void ProxiedClients::closed(const Session& session) {
+  const bool has_lost_link = session.address().on_link && !session.half_closed && !session.closing;
+  if (!has_lost_link || session.proxy.link == nullptr || !session.subscribed() || !group_.leading()) return;
+  lost_subscribers_[session.client_id()] = {now_.monotonic_us, session.bytes_out + session.unsent()};
+  forget_lost_us_ = now_.monotonic_us + kLostSubscriberKept_us;
 }
 
 // Returns true if a watched key has changed or expired since the client's original WATCH at log index `index`, on an
@@ -315,6 +327,7 @@ void ProxiedClients::tracking_redirected(Session& receiver) {
 // ---- The old leader
 
 void ProxiedClients::turn() {
+  if (!lost_subscribers_.empty() && now_.monotonic_us >= forget_lost_us_) lost_subscribers_.clear();
   if (!held_.empty() && (now_.monotonic_us >= release_us_ || !group_.leading())) release();
   const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   if (!std::exchange(transferring_, transferring) && transferring) {
@@ -341,6 +354,7 @@ void ProxiedClients::term_began() {
   term_began_us_ = now_.monotonic_us;
   expected_pops_ = returned_pops_ = 0;
   must_name_successor_ = true;
+  lost_subscribers_.clear();
 }
 
 bool ProxiedClients::may_hold() const {

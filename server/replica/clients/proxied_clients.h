@@ -55,6 +55,7 @@ class ProxiedClients {
   void report_blocked(Session& session);
   void offer_session(Session& session) { note(session, {"renew"}); }
 
+  void closed(const Session& session);
   void term_began();
   void turn();
   [[nodiscard]] std::uint64_t next_step_us() const { return held_.empty() ? ~std::uint64_t{0} : release_us_; }
@@ -70,7 +71,7 @@ class ProxiedClients {
   [[nodiscard]] std::uint64_t new_client_id();
   void describe_shards(const Session& session, resp::Writer& reply) const;
   void name_leader(const Session& session, resp::Writer& reply) const;
-  [[nodiscard]] bool missed_messages(const Session& session, std::uint64_t gap_ms) const;
+  [[nodiscard]] bool missed_messages(const Session& session, std::span<const std::uint64_t> numbers);
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
   [[nodiscard]] std::string leader_address(const Session& session) const;
   void note(Session& session, std::initializer_list<std::string_view> words);
@@ -89,6 +90,14 @@ class ProxiedClients {
   ProxyProofs proofs_;
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
+
+  // The subscribers whose link has ended in this term, by client id.
+  struct LostSubscriber {
+    std::uint64_t time_us = 0;
+    std::uint64_t bytes_out = 0;
+  };
+  std::map<std::uint64_t, LostSubscriber> lost_subscribers_;
+  std::uint64_t forget_lost_us_ = 0;
 
   // The state that this node uses as the new leader.
   std::uint64_t term_began_us_ = 0;

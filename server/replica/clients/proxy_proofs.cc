@@ -26,6 +26,10 @@ constexpr std::string_view kWrongSecretError = "WRONGNODE secret";
 // The proof is PROOF, "nonce from to" and the signature. A request before AUTH may have only ten words.
 constexpr std::size_t kProofWords = 3;
 
+std::string_view identities_in(ProxyProofs::Arguments proof) {
+  return proof[1].substr(proof[1].find(' ') + 1);
+}
+
 // An identity is written "shard:cluster:group".
 ShardId shard_in_identity(std::string_view identity) {
   return static_cast<ShardId>(resp::parse_uint64(identity.substr(0, identity.find(':'))).value_or(0));
@@ -63,14 +67,21 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     std::array<char, 16> nonce{};
     host_.random_bytes(nonce);
     session.proxy.proof = std::make_unique<std::string>(to_hex(nonce));
-    output_.answer(session, [&](resp::Writer& reply) { reply.simple("CHALLENGE " + *session.proxy.proof); });
+    output_.answer(session, [&](resp::Writer& reply) { reply.simple("CHALLENGE " + *session.proxy.proof + " LINK"); });
     return true;
   }
   const bool is_own_proxy = session.address().peer == kProxySocketAddress;
+  const bool is_proven = has_proof || is_own_proxy || session.address().on_link;
+  const bool asks_for_link = without_proof(arguments).size() == 5 && arguments[3] == "LINK";
   std::string_view error;
-  if (has_proof) {
+  if (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty())) {
+    error = kNotAProxyError;
+  } else if (has_proof) {
     error = check_proof(session, proof);
-  } else if (!is_own_proxy && !expects_old_proxies()) {
+  } else if (!session.address().link_identities.empty()) {
+    // Either shard may have left the cluster since the link was proven.
+    if (!check_identities(session.address().link_identities).empty()) error = kNotAProxyError;
+  } else if (!is_proven && !expects_old_proxies()) {
     error = kNotAProxyError;
   }
   if (!has_proof || !error.empty()) session.proxy.proof.reset();
@@ -78,9 +89,22 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
     return true;
   }
+  if (asks_for_link) {
+    accept_link(session, {std::string(arguments[4]), std::string(has_proof ? identities_in(proof) : "")});
+    return true;
+  }
   session.proxy.active = true;
-  if (has_proof || is_own_proxy) session.proxy.proven_request = session.command_number;
+  if (is_proven) session.proxy.proven_request = session.command_number;
   return false;
+}
+
+// Any node accepts a link. Only the handshakes of its streams need the leader.
+void ProxyProofs::accept_link(Session& session, LinkRequest request) {
+  const std::string signature = session.proxy.proof != nullptr ? ' ' + *session.proxy.proof : "";
+  output_.answer(session, [&](resp::Writer& reply) { reply.simple("LINK" + signature); });
+  session.proxy.link_request = std::make_unique<LinkRequest>(std::move(request));
+  session.hold(Hold::kBecomingLink);
+  session.notify_host_after_input = true;
 }
 
 // Returns the error, or replaces the session's challenge by this node's own signature. The proxy signs first, so that a
@@ -95,7 +119,12 @@ std::string_view ProxyProofs::check_proof(Session& session, Arguments proof) con
   };
   // A challenge allows one attempt, so the time that this comparison takes reveals nothing.
   if (proof[2] != signature_of("proxy")) return kWrongSecretError;
-  const std::string_view identities = proof[1].substr(proof[1].find(' ') + 1);
+  const std::string_view error = check_identities(identities_in(proof));
+  if (error.empty()) *session.proxy.proof = signature_of("node");
+  return error;
+}
+
+std::string_view ProxyProofs::check_identities(std::string_view identities) const {
   const std::string_view from = identities.substr(0, identities.find(' '));
   const std::string_view to = identities.substr(identities.find(' ') + 1);
   const std::string own = shard_network_.identity_of(store::kNoShard).text;
@@ -107,7 +136,6 @@ std::string_view ProxyProofs::check_proof(Session& session, Arguments proof) con
       return kNotAProxyError;
     }
   }
-  *session.proxy.proof = signature_of("node");
   return {};
 }
 

@@ -29,6 +29,8 @@ class ProxyProofs {
 
  private:
   [[nodiscard]] std::string_view check_proof(Session& session, Arguments proof) const;
+  [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
+  void accept_link(Session& session, LinkRequest request);
 
   const Settings& settings_;
   Host& host_;

@@ -225,7 +225,8 @@ void ProxySessions::retry(Session& session) {
 void ProxySessions::ask(Session& session, const Key& key, std::uint64_t confirmed) {
   if (group_.leading() && key.term == group_.raft()->term().value) {
     Session* const earlier = find_caller(self_, sessions_, {self_.node, key.connection, 0});
-    if (earlier != nullptr && earlier != &session && !earlier->closing) closer_.kill(*earlier);
+    const bool is_open = earlier != nullptr && earlier != &session && !earlier->closing;
+    if (is_open && !planted::is(planted::Bug::kRequestAfterSessionEnd)) closer_.kill(*earlier);
     endings_.push_back({key, false});
   }
   questions_[session.id()] = {key, confirmed, now_.monotonic_us + Group::kDoubtAfter_us + failover_us(settings_)};

@@ -50,7 +50,7 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
 }
 
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
-  if (session.proxy.active && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
+  if (session.proxy.active && !session.address().on_link && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
   std::vector<std::uint32_t> positions;
   if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
   if (!positions.empty()) {
@@ -104,12 +104,14 @@ void Redirects::write_after_misrouted(resp::Writer& reply) {
 
 void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply) {
   if (group_.removed()) {
-    return reply.error("CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
+    return session.write_own_error(reply,
+                                   "CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
   }
   session.proxy.redirected = session.proxy.active;
-  if (group_.halted() && !group_.leader_known()) return reply.error(cluster_down());
+  if (group_.halted() && !group_.leader_known()) return session.write_own_error(reply, cluster_down());
   if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
-    return reply.error(
+    return session.write_own_error(
+        reply,
         "CLUSTERDOWN This node serves no data until the cluster has applied the ACL users from its configuration");
   }
   const bool standalone = !cluster_enabled() && !session.proxy.active;
@@ -123,7 +125,7 @@ void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::W
   }
   const std::optional<MemberAddress> leader = group_.leader_address();
   if (!leader) {
-    reply.error(cluster_down());
+    session.write_own_error(reply, cluster_down());
     return;
   }
   const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
@@ -145,7 +147,7 @@ void Redirects::write_moved(const Session& session, std::uint32_t slot, const Sh
     host = to.hostname.empty() ? "?" : to.hostname;
   }
   const std::uint16_t port = session.address().tls && to.tls_port != 0 ? to.tls_port : to.port;
-  reply.error("MOVED " + std::to_string(slot) + " " + host + ":" + std::to_string(port));
+  session.write_own_error(reply, "MOVED " + std::to_string(slot) + " " + host + ":" + std::to_string(port));
 }
 
 // A command with a CLIENT ONCE id gets -INDOUBT instead of a redirect. Client libraries resend only the redirected

@@ -66,7 +66,8 @@ void Refusals::answer_error(Session& session, const Command& command, std::strin
   const bool covered = command.id == CommandId::kExec || (may_write && !session.transaction.open);
   const bool may_be_retry =
       covered && session.authenticated && group_.leading() && IdempotencyTable::read(session.idempotency_key.id());
-  if (!may_be_retry) return output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
+  if (!may_be_retry)
+    return output_.answer(session, [&](resp::Writer& reply) { session.write_own_error(reply, error); });
   Pending pending{.kind = Pending::Kind::kRead,
                   .silent = session.silent,
                   .refused = true,

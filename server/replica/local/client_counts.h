@@ -11,6 +11,8 @@ namespace redraft::replica::local {
 // The totals over all clients that INFO reports.
 struct ClientCounts {
   std::uint64_t connected = 0;
+  std::uint64_t proxied = 0;
+  std::uint64_t of_own_proxy = 0;  // the connections on which this node's proxy asks for the leader; not in `connected`
   std::uint64_t blocked = 0;
   std::uint64_t active = 0;  // clients that have sent something in the last half second
   std::uint64_t timed = 0;   // the number of blocked clients that have a timeout

@@ -105,6 +105,7 @@ void Info::clients() {
                                     view_.members, [](const MemberView& m) { return !m.self && m.link_up; })) *
                                     2);
   number("maxclients", context_.actions.settings().values().maxclients);
+  number("proxied_clients", counts.proxied);
   number("client_recent_max_input_buffer", counts.largest_input);
   number("client_recent_max_output_buffer", counts.largest_output);
   number("blocked_clients", counts.blocked);

@@ -176,12 +176,14 @@ local::ClientCounts NodeViews::count_clients() {
     sessions.for_each([&](const Session& session) {
       counted_.add(session);
       if (several && session.proxy.link != nullptr) counted_.note_proxied(session, shard, is_home);
-      if (!session.is_client() && !session.address().own_process) ++counted_.elsewhere.connected;  // the proxy's own
+      if (!session.is_client() && !session.address().own_process && !session.address().on_link) ++counted_.of_own_proxy;
       const bool recent = session.active_ms + kActive_ms > counted_us_ / 1000 && session.traffic.reads() != 0;
       if (recent && !session.address().own_process) ++counted_.active;
     });
   }
   counted_.connected = sessions.count() - sessions.of_own_process();
+  counted_.connected -= std::min(counted_.connected, counted_.of_own_proxy);
+  counted_.proxied = sessions.on_links();
   return counted_;
 }
 

@@ -25,11 +25,13 @@ SessionId Sessions::take_id() {
 Session& Sessions::open(ClientAddress address) {
   const std::uint64_t id = take_id();
   if (address.own_process) ++of_own_process_;
+  if (address.on_link) ++on_links_;
   return *by_id_.emplace_hint(by_id_.end(), id, std::make_unique<Session>(id, std::move(address)))->second;
 }
 
 void Sessions::close(Session& session) {
   if (session.address().own_process) --of_own_process_;
+  if (session.address().on_link) --on_links_;
   recent_[session.id() % recent_.size()] = {};
   if (session.proxy.link != nullptr) linked_.erase(session.proxy.link->client_id);
   by_id_.erase(session.id());

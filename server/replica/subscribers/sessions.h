@@ -40,6 +40,7 @@ class Sessions {
   void skip_to(SessionId id) { next_id_ = id; }
   [[nodiscard]] std::size_t count() const { return by_id_.size(); }
   [[nodiscard]] std::size_t of_own_process() const { return of_own_process_; }
+  [[nodiscard]] std::size_t on_links() const { return on_links_; }
   template <class Visit>
   void for_each(Visit visit) {
     for (auto& [id, session] : by_id_) visit(*session);
@@ -63,6 +64,7 @@ class Sessions {
   std::array<Recent, 1024> recent_;  // caches lookups in `by_id_`, because every reply looks up its session
   SessionId next_id_ = 1;
   std::size_t of_own_process_ = 0;
+  std::size_t on_links_ = 0;
 };
 
 }  // namespace redraft::replica

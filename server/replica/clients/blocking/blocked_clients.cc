@@ -160,7 +160,8 @@ void BlockedClients::end_in_doubt() {
     if (session == nullptr || session->pending.empty() || !session->pending.front().blocked) continue;
     {
       const ClientOutput::Reply written(output_, *session, session->pending.front().silent);
-      session->writer().error("INDOUBT outcome unknown: the blocked command may or may not have been served");
+      session->write_own_error(session->writer(),
+                               "INDOUBT outcome unknown: the blocked command may or may not have been served");
     }
     answered(*session, session->writes.last_index);
   }

@@ -411,7 +411,7 @@ void CrossShardCommands::join_replies(Session& session, const Request& request) 
   }
   const ClientOutput::Reply written(output_, session, request.silent);
   if (!request.plan.awaited_replies()->join(replies, group_.next_seed(), session.writer())) {
-    session.writer().error(kUndeliveredError);
+    session.write_own_error(session.writer(), kUndeliveredError);
   }
 }
 

@@ -26,6 +26,7 @@ constexpr auto kInfoRules = std::to_array<std::pair<std::string_view, InfoRule>>
     {"maxmemory_policy", InfoRule::kOwn},
     {"mem_allocator", InfoRule::kOwn},
     {"paused_", InfoRule::kOwn},
+    {"proxied_clients", InfoRule::kOwn},
     {"proxy_error", InfoRule::kOwn},
     {"total_system_memory", InfoRule::kOwn},
     {"number_of_functions", InfoRule::kOwn},

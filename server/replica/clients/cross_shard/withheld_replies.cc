@@ -27,7 +27,8 @@ bool WithheldReplies::release(Session& session, const commands::Command& command
   if (!complete && !is_late) return false;
   {
     const ClientOutput::Reply written(output_, session, silent);
-    complete ? session.writer().raw(output_.release_reply(session.id())) : session.writer().error(kUndeliveredError);
+    complete ? session.writer().raw(output_.release_reply(session.id()))
+             : session.write_own_error(session.writer(), kUndeliveredError);
   }
   // The keys that the request has read here may have changed, and been invalidated, while the reply was withheld.
   const bool may_have_read = command.id == commands::CommandId::kExec || commands::is_script_call(command);

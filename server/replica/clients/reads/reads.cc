@@ -221,7 +221,7 @@ bool Reads::run(Session& session) {
     } else if (!once.id.empty() && idempotency_.answer_as_retry(session, head, once.id)) {
       // `answer_as_retry` has written the reply, based on an earlier attempt with the same CLIENT ONCE id.
     } else if (head.refused) {
-      session.writer().error(arguments.front());
+      session.write_own_error(session.writer(), arguments.front());
     } else if (const auto passage = gate_.admit_read(session, head, arguments); passage != ShardGate::Passage::kPass) {
       answered = passage != ShardGate::Passage::kWait;
     } else if (session.proxy.sharded && redirects_.redirect_scan(session, *head.command, arguments)) {

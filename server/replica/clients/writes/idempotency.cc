@@ -71,7 +71,7 @@ bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::st
     return true;
   }
   if (!in_flight(*id)) return false;
-  session.writer().error("INDOUBT outcome unknown: an earlier attempt with this id may still run");
+  session.write_own_error(session.writer(), "INDOUBT outcome unknown: an earlier attempt with this id may still run");
   return true;
 }
 

@@ -87,7 +87,7 @@ void LostWrites::lose_write(Session& session, const CommandHeader& header, Argum
   const bool whole = header.id != commands::CommandId::kTransaction && header.id != commands::CommandId::kFragment;
   const auto say = [&](resp::Writer& reply) {
     if (outcome == Outcome::kUnknown) {
-      reply.error("INDOUBT outcome unknown: the write may or may not take effect");
+      session.write_own_error(reply, "INDOUBT outcome unknown: the write may or may not take effect");
     } else if (lost->command->id == commands::CommandId::kMigrate) {
       reply.error(Migrations::kCopiedOnly);
     } else {
