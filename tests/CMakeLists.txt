@@ -6,7 +6,7 @@ add_custom_target(core_tests)
 add_dependencies(core_tests ${core_tests})
 
 # tests/<module> tests the module of that name through its public headers.
-foreach(module house base resp raft wal snapshot store json bloom search scripting commands replica generator http net proxy tools golden sim faults released fuzz system bench)
+foreach(module house base resp raft wal snapshot store json bloom search scripting commands replica generator http multiplex net proxy tools golden sim faults released fuzz system bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}/CMakeLists.txt)
     add_subdirectory(${module})
   endif()
