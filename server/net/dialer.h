@@ -45,6 +45,8 @@ class Dialer {
 
   [[nodiscard]] const replica::PeerAddress& address() const { return address_; }
   [[nodiscard]] replica::Lane lane() const { return lane_; }
+  // The address to which the host's name has last led a connection.
+  [[nodiscard]] const std::optional<sockaddr_storage>& last_connected() const { return last_; }
   // Why the last attempt failed, as words for the operator; empty while there is none.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
   // The peer was reached, and this is why it is of no use.

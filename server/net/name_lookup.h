@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 namespace redraft::net {
 
 using Addresses = std::vector<sockaddr_storage>;
+using HostAddresses = std::map<std::string, sockaddr_storage>;
 
 // Parses `host` as a numeric IP address. Returns nullopt for a hostname.
 [[nodiscard]] std::optional<sockaddr_storage> numeric_address(const std::string& host, std::uint16_t port);

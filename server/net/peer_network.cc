@@ -215,6 +215,15 @@ std::string PeerNetwork::remote_host(replica::LinkId id) const {
   return found == connections_.end() ? std::string() : found->second.link->remote_host();
 }
 
+HostAddresses PeerNetwork::known_addresses() const {
+  const std::lock_guard lock(lock_);
+  HostAddresses known;
+  for (const std::unique_ptr<Dialer>& dialer : dialers_) {
+    if (dialer->last_connected()) known.emplace(dialer->address().host, *dialer->last_connected());
+  }
+  return known;
+}
+
 std::string PeerNetwork::dial_trouble(std::uint64_t node) const {
   const std::lock_guard lock(lock_);
   const auto found = std::ranges::find_if(dialers_, [node](const std::unique_ptr<Dialer>& dialer) {

@@ -91,6 +91,8 @@ class PeerNetwork {
   // Why the last attempt to reach that peer failed, as words for the operator.
   [[nodiscard]] std::string dial_trouble(std::uint64_t node) const;
 
+  [[nodiscard]] HostAddresses known_addresses() const;
+
   // Time for backoff; called before the loop runs and when `deadline_us` has come.
   void advance(std::uint64_t now_us);
   [[nodiscard]] std::uint64_t deadline_us() const;

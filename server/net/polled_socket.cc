@@ -14,8 +14,6 @@
 namespace redraft::net {
 namespace {
 
-using multiplex::End;
-
 constexpr int kReadsPerEvent = 4;
 constexpr std::size_t kPendingKept = std::size_t{64} << 10;
 // A short request waits behind whatever the kernel has queued for a link, so that queue is kept short.
@@ -121,7 +119,7 @@ void PolledSocket::read_now() {
   for (int i = 0; i < kReadsPerEvent && reading_; ++i) {
     const ssize_t size = ::recv(fd_.get(), group_.input_.get(), SocketGroup::kReadSize, 0);
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (size <= 0) return end_input(size == 0 ? End::kFinished : End::kClosed);
+    if (size <= 0) return end_input(size == 0 ? multiplex::End::kFinished : multiplex::End::kClosed);
     const std::string_view bytes(group_.input_.get(), static_cast<std::size_t>(size));
     codec_ != nullptr ? decrypt(bytes) : owner().on_data(bytes);
     if (bytes.size() < SocketGroup::kReadSize) return;
@@ -140,12 +138,12 @@ void PolledSocket::decrypt(std::string_view bytes) {
   const std::size_t was_unsent = unsent_;
   flush(std::move(lock));
   if (size > 0) owner().on_data({group_.plain_.get(), size});
-  if (state == State::kFailed) return end_input(End::kClosed);
-  if (state == State::kEnded) end_input(End::kFinished);
+  if (state == State::kFailed) return end_input(multiplex::End::kClosed);
+  if (state == State::kEnded) end_input(multiplex::End::kFinished);
   if (was_in_handshake != in_handshake_ || unsent_ < was_unsent) owner().on_written();
 }
 
-void PolledSocket::end_input(End end) {
+void PolledSocket::end_input(multiplex::End end) {
   read(false);
   owner().on_end(end);
 }
@@ -188,7 +186,7 @@ void PolledSocket::flush(std::unique_lock<std::mutex> lock) {
     sending_ = Sending::kFinished;
     ::shutdown(fd_.get(), SHUT_WR);
   }
-  if (failed && !has_heartbeats_) owner().on_end(End::kClosed);
+  if (failed && !has_heartbeats_) owner().on_end(multiplex::End::kClosed);
 }
 
 void PolledSocket::send_pending() {

@@ -48,7 +48,8 @@ void Ports::share_settings() {
                         .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
                         .election_timeout_ms = settings_.values().election_timeout_ms,
                         .maxclients = settings_.values().maxclients,
-                        .tcp_keepalive_s = settings_.values().tcp_keepalive_s});
+                        .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
+                        .peer_addresses = std::make_shared<HostAddresses>(peers_.known_addresses())});
 }
 
 // Proxied clients cannot log in by certificate, because the leader cannot verify a proxy's claim about one.

@@ -277,6 +277,7 @@ void Server::deliver(PeerEvent event) {
   if (auto* input = std::get_if<LinkInput>(&event)) {
     replica_->link_input(input->link, std::move(input->frame));
   } else if (const auto* up = std::get_if<LinkUp>(&event)) {
+    if (up->dialled_node != 0) ports_.share_settings();  // they include the addresses of peers
     replica_->link_up(up->link, up->dialled_node, up->lane);
   } else if (const auto* down = std::get_if<LinkDown>(&event)) {
     replica_->link_down(down->link, down->garbled);

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "server/net/name_lookup.h"
 #include "server/net/tls/context.h"
 
 namespace redraft::net {
@@ -18,6 +19,7 @@ struct ConnectionSettings {
   std::uint64_t election_timeout_ms = 0;
   std::uint32_t maxclients = 0;
   std::uint32_t tcp_keepalive_s = 0;
+  std::shared_ptr<const HostAddresses> peer_addresses = {};  // at which this node has reached its peers
 };
 
 // Passes the node's current settings from the main loop to other threads. Those threads call `get` for each new
