@@ -8,12 +8,28 @@
 #include "raft/random_ticks.h"
 
 namespace redraft::raft {
+namespace {
+
+constexpr std::uint32_t kSlowElectionTimeouts = 8;
+// The two slots of the vote file, the log record, and a write that was in progress.
+constexpr std::uint32_t kSyncsPerVote = 4;
+
+}  // namespace
 
 void Raft::reset_election_timer(std::uint32_t spread_ticks) {
   election_elapsed_ = 0;
   election_timeout_ = config_.election_timeout_ticks + random_ticks(random_, spread_ticks);
   // Others go first, see DiskRoom and Drained.
   if (disk_full_ || is_drained(config_.id)) election_timeout_ += 2 * config_.election_timeout_ticks;
+}
+
+// An election takes two votes in a row to disk. While this node's vote is being written its timeout moves away, and
+// ends up longer by twice that time, because the other disks are probably as slow.
+void Raft::wait_for_slow_disks() {
+  const bool vote_is_pending =
+      leader_.value == 0 && hard_state_.voted_for.value != 0 && durable_hard_state_ != hard_state_;
+  if (vote_is_pending && election_timeout_ < kSlowElectionTimeouts * config_.election_timeout_ticks)
+    election_timeout_ += 3;
 }
 
 // The only voter has promised nothing to anybody else: a leader whose own vote is about to go has no lease.
@@ -142,6 +158,11 @@ void Raft::stand_back_for(NodeId rival, const RequestVote& request) {
     become_follower(hard_state_.term, NodeId{});
     election_timeout_ /= 2;  // one timeout has passed already, so it retries about when a postponed follower would
   }
+  // The rival says nothing more until its own vote is durable. A second candidate would split the vote.
+  if (std::exchange(stood_back_term_, request.term) == request.term) return;
+  const std::uint32_t vote_ticks = kSyncsPerVote * std::min(write_ticks_, config_.election_timeout_ticks);
+  election_timeout_ += vote_ticks;
+  if (early_election_in_ != 0) early_election_in_ += vote_ticks;
 }
 
 void Raft::receive(const Envelope& envelope, RequestVote& request) {

@@ -278,6 +278,7 @@ void Raft::tick_follower() {
   }
   forward_reads();
   ++election_elapsed_;
+  wait_for_slow_disks();
   if (early_election_in_ != 0 && --early_election_in_ == 0) {
     // Voters that have not noticed yet ignore this, so it is repeated until they have or a leader speaks.
     early_election_in_ = 1 + random_ticks(random_, config_.early_election_ticks);
@@ -451,6 +452,8 @@ void Raft::on(Receive& receive_input) {
 void Raft::on(Persisted& persisted) {
   ensure(persisted.ticket <= last_ticket_, "only what was asked for can be durable");
   if (persisted.ticket <= persisted_ticket_) return;
+  // A write that has merely crossed the start of a tick does not count as slow.
+  write_ticks_ = std::max(now_ticks_ - std::max(pending_disk_.front().asked_at_tick, persisted_at_tick_), 1U) - 1;
   std::size_t bytes = 0;
   while (!pending_disk_.empty() && pending_disk_.front().ticket <= persisted.ticket) {
     bytes += pending_disk_.front().bytes;

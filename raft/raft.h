@@ -163,6 +163,7 @@ class Raft {
   [[nodiscard]] bool is_refused(NodeId node) const;
   [[nodiscard]] bool outranks(NodeId rival, const RequestVote& request) const;
   void stand_back_for(NodeId rival, const RequestVote& request);
+  void wait_for_slow_disks();
   void receive(const Envelope& envelope, RequestVote& request);
   void receive(const Envelope& envelope, RequestVoteReply& reply);
   void receive(const Envelope& envelope, TimeoutNow& request);
@@ -288,6 +289,8 @@ class Raft {
     bool granted;
   };
   std::vector<Vote> votes_;
+  Term stood_back_term_;  // the last term for which this node has granted a pre-vote and waited for the rival's disk
+  std::uint32_t write_ticks_ = 0;  // how long the last write to disk has taken
   Ticket self_vote_ticket_;  // 0: counted, or none
   bool early_ = false;
   bool transfer_ = false;

@@ -47,9 +47,22 @@ class TimedCluster {
     std::uint64_t ms;  // until a new leader has committed an entry
     std::uint64_t terms;
   };
-  Failover silence_leader() {
+  // From now on a sync takes 300 to 500 ms, and a vote takes three.
+  void slow_down_disks(bool with_write) {
+    has_slow_disks_ = true;
+    if (!with_write) return;
+    cluster_.propose(1, "slow");
+    for (std::uint64_t left_ms = 1100 + random_.below(500); left_ms > 0; --left_ms) {
+      if (left_ms == 400) cluster_.propose(1, "in flight");
+      advance();
+    }
+  }
+  Failover silence_leader(bool refuses_connections = false) {
     const Term term = cluster_.raft(1).term();
     cluster_.crash(1);
+    for (std::uint64_t id = 2; refuses_connections && id <= tick_at_ms_.size(); ++id) {
+      cluster_.step(id, LinkRefused{NodeId{1}});
+    }
     for (std::uint64_t ms = 0; ms < 20'000; ++ms, advance()) {
       const std::uint64_t leader = cluster_.leader();
       if (leader != 0 && cluster_.raft(leader).has_committed_in_term()) {
@@ -66,7 +79,11 @@ class TimedCluster {
     for (auto& [id, node] : cluster_.nodes()) {
       if (node.raft == nullptr) continue;
       if (now_ms_ % 10 == tick_at_ms_[id - 1]) cluster_.tick(id);
-      if (!node.pending.empty() && random_.below(4) == 0) cluster_.persist(id, node.pending.size());
+      if (has_slow_disks_) {
+        write_slowly(id, node);
+      } else if (!node.pending.empty() && random_.below(4) == 0) {
+        cluster_.persist(id, node.pending.size());
+      }
     }
     while (!in_flight_.empty() && in_flight_.begin()->first <= now_ms_) {
       cluster_.network().push_front(std::move(in_flight_.extract(in_flight_.begin()).mapped()));
@@ -80,9 +97,23 @@ class TimedCluster {
     }
   }
 
+  // A write takes all the requests that are waiting when it begins.
+  void write_slowly(std::uint64_t id, const Node& node) {
+    auto& [done_ms, requests] = writes_[id];
+    if (requests > 0 && now_ms_ >= done_ms) cluster_.persist(id, std::exchange(requests, 0));
+    if (requests > 0 || node.pending.empty()) return;
+    requests = node.pending.size();
+    const bool votes = std::ranges::any_of(node.pending, [](auto& one) { return one.request.hard_state.has_value(); });
+    const bool writes = std::ranges::any_of(node.pending, [](auto& one) { return one.request.ticket.value != 0; });
+    done_ms = now_ms_;
+    for (int syncs = votes ? 3 : writes ? 1 : 0; syncs > 0; --syncs) done_ms += 300 + random_.below(201);
+  }
+
   Cluster cluster_;
   Random random_;
   std::uint64_t delay_max_ms_;
+  bool has_slow_disks_ = false;
+  std::map<std::uint64_t, std::pair<std::uint64_t, std::size_t>> writes_;  // by node: the end, and how many requests
   std::uint64_t now_ms_ = 0;
   std::vector<std::uint64_t> tick_at_ms_;
   std::multimap<std::uint64_t, Envelope> in_flight_;  // by arrival time
@@ -106,6 +137,28 @@ TEST(SilentLeader, FailoverTakesLittleMoreThanOneTimeoutAndOneTerm) {
       SCOPED_TRACE(std::to_string(voters) + " voters, delays up to " + std::to_string(delay_max_ms) + " ms");
       EXPECT_LE(outages_ms[kRounds * 3 / 4], 1250U);
       EXPECT_LE(terms, kRounds + 1) << "about one failover in a thousand has a split vote";
+    }
+  }
+}
+
+TEST(SilentLeader, FailoverWithSlowDisksTakesOneTerm) {
+  constexpr std::uint64_t kRounds = 60;
+  for (const std::uint64_t voters : {3, 5}) {
+    for (const bool is_killed : {false, true}) {
+      std::uint64_t terms = 0;
+      std::vector<std::uint64_t> outages_ms;
+      for (std::uint64_t seed = 1; seed <= kRounds; ++seed) {
+        TimedCluster cluster(voters, 1, seed);
+        cluster.serve_clients();
+        cluster.slow_down_disks(/*with_write=*/voters == 5 || seed % 2 == 0);
+        const TimedCluster::Failover failover = cluster.silence_leader(is_killed);
+        outages_ms.push_back(failover.ms);
+        terms += failover.terms;
+      }
+      std::ranges::sort(outages_ms);
+      SCOPED_TRACE(std::to_string(voters) + (is_killed ? " voters, a killed leader" : " voters, a silent leader"));
+      EXPECT_LE(outages_ms[kRounds * 9 / 10], is_killed ? 4000U : 5000U);
+      EXPECT_EQ(terms, kRounds);
     }
   }
 }
