@@ -77,7 +77,7 @@ enum class Bug : std::uint8_t {
   kWatchRestoredFromStart,
   // docs/internals/proxy-protocol.md
   kCreditLost,
-  kStreamIdReused,
+  kReplyToOtherStream,
   kRequestAfterSessionEnd,
   kSilentProxyKeepsSessions,
 };
@@ -149,7 +149,7 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kWatchByPlace, "watch-by-place"},
     {Bug::kWatchRestoredFromStart, "watch-restored-from-start"},
     {Bug::kCreditLost, "credit-lost"},
-    {Bug::kStreamIdReused, "stream-id-reused"},
+    {Bug::kReplyToOtherStream, "reply-to-other-stream"},
     {Bug::kRequestAfterSessionEnd, "request-after-session-end"},
     {Bug::kSilentProxyKeepsSessions, "silent-proxy-keeps-sessions"},
 });

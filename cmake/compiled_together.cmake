@@ -45,8 +45,7 @@ compiled_together(search_unit search_rows search_vector search_expressions searc
 compiled_together(modules_unit json_commands bloom_commands rdb_modules)
 compiled_together(group_unit metrics state disk peers group)
 compiled_together(node_unit subscribers local shards clients replica)
-compiled_together(net_unit multiplex net_tls net_transport net node_link proxied_connection proxy_routing proxy
-                  CALLS_SCRIPTS)
+compiled_together(net_unit multiplex net_tls net_transport net node_link proxy_core proxy CALLS_SCRIPTS)
 
 # This code is not on the path of a command, so it is optimized less. It has no precompiled header, because with g++
 # that would set the optimization level.

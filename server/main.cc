@@ -140,7 +140,6 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   const auto port = [&](std::string_view name) { return static_cast<std::uint16_t>(std::stoul(*settings.find(name))); };
   redraft::proxy::ProxyPort::Options options;
   options.backlog = settings.values().tcp_backlog;
-  options.probes_leader = port("http-port") != 0;
   options.unix_socket = *settings.find("proxy-unixsocket");
   options.unix_socket_permissions = settings.values().unix_socket_perm;
   for (const auto& [number, addresses] :
@@ -164,7 +163,7 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();
-  if (options.probes_leader) server.watch_proxy([proxy] { return proxy->error(); });
+  server.watch_proxy([proxy] { return proxy->error(); });
   if (has_main_port) server.pass_clients_to([proxy](auto client) { proxy->take(std::move(client)); });
   return opened;
 }

@@ -1,5 +1,7 @@
 #include "server/multiplex/frames.h"
 
+#include "base/planted.h"
+
 namespace redraft::multiplex {
 namespace {
 
@@ -36,7 +38,7 @@ FrameDecoder::Outcome FrameDecoder::next(std::string_view& input, Frame& frame) 
       frame = {.kind = kind, .stream = stream, .credit = size};
       return Outcome::kFrame;
     }
-    data_stream_ = stream;
+    if (copied == kFrameHeaderSize || !planted::is(planted::Bug::kReplyToOtherStream)) data_stream_ = stream;
     data_left_ = size;
   }
   if (input.empty()) return Outcome::kIncomplete;

@@ -183,7 +183,6 @@ Multiplexer::~Multiplexer() {
 // An id comes back only after 2^32 others, so no frame of its earlier stream can still be in flight.
 std::unique_ptr<ByteStream> Multiplexer::open() {
   ensure(!end_ && !accept_, "the proxy opens streams, on a link that has not ended");
-  if (planted::is(planted::Bug::kStreamIdReused)) last_id_ = 0;
   ++last_id_;
   while (last_id_ == 0 || streams_.contains(last_id_)) ++last_id_;
   append_header(output_, FrameKind::kOpen, last_id_);

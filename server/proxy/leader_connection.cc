@@ -24,47 +24,56 @@ constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other 
 
 LeaderConnection::LeaderConnection(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream)
     : shard_(shard), client_(client), upstream_(upstream), proxied_(origin) {
-  now_ms_ = leaderless_ms_ = trusted_ms_ = uv_now(upstream_.loop);
+  now_ms_ = leaderless_ms_ = trusted_ms_ = upstream_.host.now_ms();
 }
 
 void LeaderConnection::disconnect() {
-  if (leader_ != nullptr && !leader_gone_ && proxied_.to_leader().empty()) {
+  if (leader_ != nullptr && !end_ && proxied_.to_leader().empty()) {
     proxied_.end_session();
     leader_->write(proxied_.to_leader());
   }
   leader_.reset();
+  dial_.finish();
 }
 
 void LeaderConnection::start() {
   connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
 }
 
-void LeaderConnection::on_data(Stream& stream, std::string_view bytes) {
+void LeaderConnection::on_data(std::string_view bytes) {
+  dial_.finish();
   client_.schedule();
-  trusted_ms_ = uv_now(upstream_.loop);
+  trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   try {
     proxied_.set_client_unread(client_.unread());
     proxied_.from_leader(bytes);
   } catch (const std::exception& error) {
-    stream.read(false);
+    leader_->read(false);
     return client_.give_up(error.what());
   }
-  if (!reads()) stream.read(false);
+  if (!reads()) leader_->read(false);
 }
 
 bool LeaderConnection::reads() const {
   return !client_.unread() || proxied_.awaits_stored_reply();
 }
 
-void LeaderConnection::ended(Stream&) {
-  leader_gone_ = true;
+void LeaderConnection::on_end(multiplex::End end) {
+  dial_.finish();
+  end_ = end;
   client_.schedule();
 }
 
 void LeaderConnection::follow_leader() {
   proxied_.set_client_unread(client_.unread());
-  if (std::exchange(leader_gone_, false) && !proxied_.wants_another()) proxied_.closed();
+  if (const auto end = std::exchange(end_, std::nullopt); end && !proxied_.wants_another()) {
+    if (end == multiplex::End::kLinkSilent) {
+      proxied_.lost();
+    } else {
+      end == multiplex::End::kLinkBroken ? proxied_.link_broken() : proxied_.closed();
+    }
+  }
   if (proxied_.open()) {
     redirects_ = 0;
     mismatch_.clear();
@@ -72,23 +81,24 @@ void LeaderConnection::follow_leader() {
   if (proxied_.over()) disconnect();
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
-  if (const std::optional<LinkProof>& proof = proxied_.handshake().proof();
-      proof && upstream_.note_mismatch(*proof, dial_.leader())) {
-    mismatch_ = "The shard is down, and the node at its address " + std::string(proof->mismatch());
-    return;  // `advance` tries again, because the shard may elect a leader at another address
+  dial_.finish();
+  if (const std::optional<LinkProof>& proof = proxied_.handshake().proof(); proof && !proof->mismatch().empty()) {
+    upstream_.links.credentials().note_mismatch(*proof, dial_.address());
+    return note_mismatch(proof->mismatch());
   }
   // If the node refused the client without naming a leader, `advance` tries again a little later.
-  const bool knows_none = proxied_.leader().empty() && (dial_.leader().empty() || shard_ != kOwnShard);
+  const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || shard_ != kOwnShard);
   if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
 
 void LeaderConnection::exchange() {
+  dial_.hurry();
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
 }
 
-void LeaderConnection::update_socket() {
-  if (leader_ != nullptr && !leader_gone_) leader_->read(reads());
-  if (leader_ != nullptr && !leader_gone_ && proxied_.sent_all()) leader_->finish();
+void LeaderConnection::update_stream() {
+  if (leader_ != nullptr && !end_) leader_->read(reads());
+  if (leader_ != nullptr && !end_ && proxied_.sent_all()) leader_->finish();
 }
 
 std::optional<KnownLeader> LeaderConnection::known_leader() const {
@@ -98,39 +108,60 @@ std::optional<KnownLeader> LeaderConnection::known_leader() const {
   return KnownLeader{.term = found->second.term, .address = found->second.address};
 }
 
-// Without an address, a link to the own shard asks this process's node, and any other tries the last known leader.
+bool LeaderConnection::is_at_known_leader() const {
+  const std::optional<KnownLeader> known = known_leader();
+  return known && known->is_at(dial_.address());
+}
+
+// Without an address, a connection to the own shard asks this process's node, and any other tries the last known
+// leader. If an attempt fails, `advance` tries again.
 void LeaderConnection::connect(const std::string& leader) {
   attempt_ms_ = now_ms_;
-  if (shard_ == kOwnShard || !leader.empty()) return dial_.start(leader);  // if that fails, `advance` tries again
+  const bool is_own_node = upstream_.leader && upstream_.leader->is_own_node && upstream_.leader->is_at(leader);
+  if (shard_ == kOwnShard || !leader.empty()) return dial_.start(is_own_node ? "" : leader);
   if (const std::optional<KnownLeader> known = known_leader()) dial_.start(known->address);
 }
 
-void LeaderConnection::connected(std::unique_ptr<Stream> stream) {
-  ensure(leader_ == nullptr, "a link has one connection to a node at a time");
-  std::optional<LinkProof> proof = dial_.leader().empty() ? std::nullopt : upstream_.credentials.proof_for(shard_);
-  if (!proof && !dial_.leader().empty()) return;  // `advance` tries again
+void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) {
+  ensure(leader_ == nullptr, "a client has one stream to a shard at a time");
   leader_ = std::move(stream);
-  trusted_ms_ = uv_now(upstream_.loop);
+  leader_->set_owner(*this);
+  end_.reset();
+  trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
-  proxied_.set_retries_writes(upstream_.settings.get().proxy_retries_writes);
+  proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
   proxied_.connected(std::move(proof));
   client_.schedule();
+}
+
+// A new client gets the error that a connection of its own would have got. The others wait for the next attempt.
+void LeaderConnection::on_failure(const Link::Failure& failure) {
+  if (!failure.mismatch.empty()) note_mismatch(failure.mismatch);
+  if (failure.rejection.empty() || proxied_.handshake().term() != 0 || proxied_.over()) return;
+  proxied_.connected();
+  proxied_.from_leader(failure.rejection);
+  client_.schedule();
+}
+
+// `advance` tries again, because the shard may elect a leader at another address.
+void LeaderConnection::note_mismatch(std::string_view reason) {
+  mismatch_ = "The shard is down, and the node at its address " + std::string(reason);
 }
 
 void LeaderConnection::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   if (proxied_.over()) return;
   proxied_.set_time(now_ms);
-  const net::ConnectionSettings settings = upstream_.settings.get();
-  proxied_.set_retries_writes(settings.proxy_retries_writes);
+  const Host::Settings settings = upstream_.host.settings();
+  proxied_.set_retries_writes(settings.retries_writes);
   proxied_.send_requests();
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // Nor does the time in which this process's node is too busy to say who leads: it may be the leader itself, even if a
   // redirect has led to its public address. It keeps the last leader of another shard when that shard has none.
-  const bool at_leader = leader_ != nullptr && upstream_.leader && upstream_.leader->is_at(dial_.leader());
+  const bool at_leader = !proxied_.open() && (leader_ != nullptr || dial_.reaches_node()) && is_at_known_leader();
   if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
-  const bool late = dial_.in_flight() && now_ms > attempt_ms_ + kAttemptMax_ms;
+  const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
     redirects_ = 0;
     if (shard_ != kOwnShard) proxied_.note_unreachable();
@@ -147,11 +178,11 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
 }
 
-// Abandons the connection to a leader that has been replaced. A hung leader keeps its connections open, so the proxy
+// Abandons the stream to a leader that has been replaced. A hung leader may keep sending heartbeats, so the proxy
 // learns of the replacement from its own node. That node may lag, so only a leader of a later term counts.
 void LeaderConnection::watch_leader() {
   const std::optional<KnownLeader> known = known_leader();
-  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.leader());
+  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.address());
   // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
   if ((!replaced && !proxied_.settling()) || proxied_.replicates() || client_.unread()) {
     trusted_ms_ = now_ms_;

@@ -7,15 +7,15 @@
 #include <string_view>
 
 #include "server/proxy/client/proxied_connection.h"
-#include "server/proxy/stream.h"
+#include "server/proxy/link/dial.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
-// One client's ProxiedConnection to one shard, and its socket. The link finds that shard's leader and follows it.
-class LeaderConnection final : public Stream::Owner {
+// One client's ProxiedConnection to one shard, and its stream. The class finds that shard's leader and follows it.
+class LeaderConnection final : private multiplex::ByteStream::Owner, private Dial::Owner {
  public:
-  // The client that the link belongs to.
+  // The client that the connection belongs to.
   class Client {
    public:
     virtual ~Client() = default;
@@ -36,36 +36,39 @@ class LeaderConnection final : public Stream::Owner {
   // These act on all events since the last call. They must not be called from a socket's callback.
   void follow_leader();
   void exchange();
-  // Pauses, resumes or half-closes the socket. Call it after the client has been sent its replies.
-  void update_socket();
-  // Closes the socket for good. The leader is told that it can drop the session at once.
+  // Pauses, resumes or half-closes the stream. Call it after the client has been sent its replies.
+  void update_stream();
+  // Closes the stream for good. The leader is told that it can drop the session at once.
   void disconnect();
 
  private:
-  void on_data(Stream& stream, std::string_view bytes) override;
-  void ended(Stream& stream) override;
-  void failed(Stream& stream) override { ended(stream); }
-  void written(Stream&) override { client_.schedule(); }
+  void on_data(std::string_view bytes) override;
+  void on_end(multiplex::End end) override;
+  void on_written() override { client_.schedule(); }
+  [[nodiscard]] bool is_idle() const override { return proxied_.is_idle(); }
+  void on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) override;
+  void on_failure(const Link::Failure& failure) override;
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
+  [[nodiscard]] bool is_at_known_leader() const;
   [[nodiscard]] bool reads() const;
   void watch_leader();
   void connect(const std::string& leader);
-  void connected(std::unique_ptr<Stream> stream);
+  void note_mismatch(std::string_view reason);
 
   const ShardId shard_;
   Client& client_;
   Upstream& upstream_;
   ProxiedConnection proxied_;
-  std::unique_ptr<Stream> leader_;
-  Dial dial_{upstream_, *this, [this](std::unique_ptr<Stream> stream) { connected(std::move(stream)); }};
+  std::unique_ptr<multiplex::ByteStream> leader_;
+  std::optional<multiplex::End> end_;  // of that stream, until `follow_leader` has acted on it
+  Dial dial_{upstream_.links, shard_, *this};
   std::uint64_t now_ms_ = 0;
   std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
   std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
-  bool leader_gone_ = false;
   std::string mismatch_;  // the error for clients while an unexpected node answers at the leader's address
 };
 

@@ -27,22 +27,23 @@ std::optional<KnownLeader> leader_in(const redisReply& reply) {
 
 }  // namespace
 
-LeaderWatch::LeaderWatch(Upstream& upstream) : upstream_(upstream), link_(upstream.node) {
-  timer_ = net::make_handle<uv_timer_t>(this, [&](uv_timer_t* timer) { return uv_timer_init(upstream.loop, timer); });
+LeaderWatch::LeaderWatch(uv_loop_t* loop, Upstream& upstream, const std::string& node)
+    : upstream_(upstream), link_(node) {
+  timer_ = net::make_handle<uv_timer_t>(this, [&](uv_timer_t* timer) { return uv_timer_init(loop, timer); });
 }
 
 void LeaderWatch::ask() {
   // Reconnect if the TLS setting has changed: the node decides when it accepts a connection whether to report the
   // leader's plain port or its TLS port.
-  const bool by_tls = upstream_.settings.get().leaders_by_tls;
+  const bool by_tls = upstream_.host.settings().tls_version != 0;
   if (std::exchange(leaders_by_tls_, by_tls) != by_tls) link_.drop();
-  const std::uint64_t now_ms = uv_now(upstream_.loop);
+  const std::uint64_t now_ms = upstream_.host.now_ms();
   upstream_.node_is_busy = link_.waits() && now_ms >= asked_ms_ + kBusyAfter_ms;
   if (link_.waits()) return;
   asked_ms_ = now_ms;
   std::vector<node_link::Words> requests{
       {"CLIENT", "PROXIED", "LEADER"}, {"CLIENT", "PROXIED", "SHARDS"}, {"CLIENT", "PROXIED", "IDENTITIES"}};
-  const auto mismatches = std::exchange(upstream_.mismatches, {});
+  const auto mismatches = upstream_.links.credentials().take_mismatches();
   for (const auto& [identity, address, reason] : mismatches) {
     requests.push_back({"CLIENT", "PROXIED", "MISMATCH", identity, address, reason});
   }
@@ -50,7 +51,7 @@ void LeaderWatch::ask() {
     if (replies.empty()) return;
     upstream_.leader = leader_in(*replies.front());
     const redisReply& identities = *replies[2];
-    if (identities.type == REDIS_REPLY_STRING) upstream_.credentials.update({identities.str, identities.len});
+    if (identities.type == REDIS_REPLY_STRING) upstream_.links.credentials().update({identities.str, identities.len});
     const redisReply& shards = *replies[1];
     if (shards.type == REDIS_REPLY_NIL) upstream_.routes.update({});
     if (shards.type == REDIS_REPLY_STRING) upstream_.routes.update({shards.str, shards.len});

@@ -3,6 +3,7 @@
 #include <uv.h>
 
 #include <cstdint>
+#include <string>
 
 #include "server/net/handle.h"
 #include "server/node_link/node_link.h"
@@ -14,8 +15,8 @@ namespace redraft::proxy {
 // mismatches to it. Lives on the proxy's thread.
 class LeaderWatch {
  public:
-  // `upstream` outlives this object.
-  explicit LeaderWatch(Upstream& upstream);
+  // `upstream` outlives this object. `node` is the name of the node's socket for its proxy.
+  LeaderWatch(uv_loop_t* loop, Upstream& upstream, const std::string& node);
 
   // Asks this node who the leader is, unless the previous query is still unanswered. Call it several times a second.
   void ask();

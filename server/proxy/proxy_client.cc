@@ -1,11 +1,9 @@
 #include "server/proxy/proxy_client.h"
 
 #include <exception>
-#include <stdexcept>
 #include <utility>
 
 #include "base/check.h"
-#include "server/net/say.h"
 
 namespace redraft::proxy {
 namespace {
@@ -18,39 +16,32 @@ constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
 constexpr std::uint64_t kStalledMax_ms = 5'000;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
-WriteIds make_write_ids(uv_loop_t* loop) {
-  std::uint64_t secret = 0;
-  uv_timeval64_t now{};
-  if (uv_random(nullptr, nullptr, &secret, sizeof secret, 0, nullptr) != 0 || uv_gettimeofday(&now) != 0) {
-    throw std::runtime_error("the system provides no random numbers or no time");
-  }
-  return {secret, static_cast<std::uint64_t>(now.tv_sec * 1000 + now.tv_usec / 1000) - uv_now(loop)};
-}
-
 }  // namespace
 
-ProxyClient::ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream,
-                         std::unique_ptr<net::tls::Codec> codec)
-    : upstream_(upstream),
+ProxyClient::ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin,
+                         Upstream& upstream)
+    : number_(number),
+      upstream_(upstream),
       origin_(std::move(origin)),
-      client_(std::move(socket), *this, upstream.scratch, std::move(codec)),
+      client_(std::move(socket)),
       own_(kOwnShard, origin_, *this, upstream),
-      began_ms_(uv_now(upstream.loop)) {
+      began_ms_(upstream.host.now_ms()) {
+  client_->set_owner(*this);
   own_.start();
   schedule();
 }
 
 void ProxyClient::begin_with(std::string_view input, bool half_closed) {
-  on_data(client_, input);
-  if (half_closed) ended(client_);
+  on_data(input);
+  if (half_closed) on_end(multiplex::End::kFinished);
 }
 
 // ---- Socket events
 
-void ProxyClient::on_data(Stream& stream, std::string_view bytes) {
+void ProxyClient::on_data(std::string_view bytes) {
   schedule();
   if (done_) return;
-  const std::uint64_t now_ms = uv_now(upstream_.loop);
+  const std::uint64_t now_ms = upstream_.host.now_ms();
   own_.proxied().set_time(now_ms);
   try {
     route_if_sharded();
@@ -58,32 +49,28 @@ void ProxyClient::on_data(Stream& stream, std::string_view bytes) {
   } catch (const std::exception& error) {
     return give_up(error.what());
   }
-  if (!takes_requests()) stream.read(false);
+  if (!takes_requests()) client_->read(false);
 }
 
-void ProxyClient::ended(Stream&) {
+void ProxyClient::on_end(multiplex::End end) {
   client_ended_ = true;
+  client_gone_ = client_gone_ || end != multiplex::End::kFinished;
   schedule();
-}
-
-void ProxyClient::failed(Stream& stream) {
-  client_gone_ = true;
-  ended(stream);
 }
 
 void ProxyClient::schedule() {
   if (!std::exchange(scheduled_, true)) upstream_.scheduled.push_back(this);
 }
 
-void ProxyClient::written(Stream&) {
-  unstalled_ms_ = uv_now(upstream_.loop);
+void ProxyClient::on_written() {
+  unstalled_ms_ = upstream_.host.now_ms();
   schedule();
 }
 
 // An exception while handling one client's data closes that client and does not end the process.
 void ProxyClient::give_up(std::string_view why) {
   if (std::exchange(done_, true)) return;
-  say::warning("Closing a client of the proxy port after an error: {}", why);
+  upstream_.host.warn("Closing a client of the proxy port after an error: " + std::string(why));
 }
 
 // ---- Acting on the events
@@ -91,16 +78,16 @@ void ProxyClient::give_up(std::string_view why) {
 void ProxyClient::process() noexcept {
   scheduled_ = false;
   if (done_) return;
-  const std::uint64_t now_ms = uv_now(upstream_.loop);
+  const std::uint64_t now_ms = upstream_.host.now_ms();
   try {
-    for_each_link([now_ms](LeaderConnection& link) { link.proxied().set_time(now_ms); });
+    for_each_leader([now_ms](LeaderConnection& leader) { leader.proxied().set_time(now_ms); });
     route_if_sharded();
     if (client_ended_) hang_up();
-    for_each_link([](LeaderConnection& link) { link.follow_leader(); });
+    for_each_leader([](LeaderConnection& leader) { leader.follow_leader(); });
     if (router_) router_->advance(now_ms);
     exchange();
-    done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !client_.writing())));
-    if (done_) for_each_link([](LeaderConnection& link) { link.disconnect(); });
+    done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !is_writing())));
+    if (done_) for_each_leader([](LeaderConnection& leader) { leader.disconnect(); });
   } catch (const std::exception& error) {
     give_up(error.what());
   }
@@ -108,38 +95,40 @@ void ProxyClient::process() noexcept {
 
 void ProxyClient::route_if_sharded() {
   if (!upstream_.routes.sharded() || router_ || !own_.proxied().can_hand_over()) return;
+  Host& host = upstream_.host;
+  const WriteIds ids(host.random_number(), host.wall_ms() - host.now_ms());
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
-                                            upstream_.routes, make_write_ids(upstream_.loop), uv_now(upstream_.loop));
+                                            upstream_.routes, ids, host.now_ms());
 }
 
 void ProxyClient::hang_up() {
-  if (router_ && !router_->half_closed()) router_->hang_up(uv_now(upstream_.loop));
+  if (router_ && !router_->half_closed()) router_->hang_up(upstream_.host.now_ms());
   if (!router_ && !own_.proxied().half_closed()) own_.proxied().hang_up();
 }
 
 ProxiedConnection& ProxyClient::connect(ShardId shard) {
-  std::unique_ptr<LeaderConnection>& link = others_[shard];
-  link = std::make_unique<LeaderConnection>(shard, origin_, static_cast<LeaderConnection::Client&>(*this), upstream_);
-  link->proxied().set_time(uv_now(upstream_.loop));
-  link->start();
-  return link->proxied();
+  std::unique_ptr<LeaderConnection>& leader = others_[shard];
+  leader = std::make_unique<LeaderConnection>(shard, origin_, static_cast<LeaderConnection::Client&>(*this), upstream_);
+  leader->proxied().set_time(upstream_.host.now_ms());
+  leader->start();
+  return leader->proxied();
 }
 
 // Complete requests from a client that has disconnected still run, as they do on the main port.
 void ProxyClient::exchange() {
-  for_each_link([](LeaderConnection& link) { link.exchange(); });
+  for_each_leader([](LeaderConnection& leader) { leader.exchange(); });
   const bool was_unread = unread();
   if (client_gone_) {
     to_client().clear();
   } else {
-    client_.write(to_client());
-    client_.read(takes_requests());
+    client_->write(to_client());
+    client_->read(takes_requests());
   }
   if (was_unread && !unread()) schedule();
   std::size_t held = router_ ? router_->held() : 0;
-  for_each_link([&held](LeaderConnection& link) {
-    link.update_socket();
-    held += link.proxied().held();
+  for_each_leader([&held](LeaderConnection& leader) {
+    leader.update_stream();
+    held += leader.proxied().held();
   });
   ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
   upstream_.unchecked_bytes += held - std::min(held, held_);
@@ -149,7 +138,7 @@ void ProxyClient::exchange() {
 
 // Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.
 bool ProxyClient::unread() const {
-  if (upstream_.lacks_memory && client_.writing()) return true;
+  if (upstream_.lacks_memory && is_writing()) return true;
   return router_ ? router_->unread() : own_.proxied().unread();
 }
 
@@ -162,11 +151,11 @@ bool ProxyClient::takes_requests() const {
 
 void ProxyClient::advance(std::uint64_t now_ms) {
   schedule();
-  if (client_.in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
+  if (client_->in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
   // A client that writes its whole pipeline before it reads would wait for ever.
-  if (!upstream_.lacks_memory || !client_.writing() || takes_requests()) unstalled_ms_ = now_ms;
+  if (!upstream_.lacks_memory || !is_writing() || takes_requests()) unstalled_ms_ = now_ms;
   if (now_ms > unstalled_ms_ + kStalledMax_ms) give_up("it does not read its replies, and this node lacks memory");
-  if (!done_ && !over()) for_each_link([now_ms](LeaderConnection& link) { link.advance(now_ms); });
+  if (!done_ && !over()) for_each_leader([now_ms](LeaderConnection& leader) { leader.advance(now_ms); });
 }
 
 }  // namespace redraft::proxy

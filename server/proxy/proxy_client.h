@@ -7,21 +7,22 @@
 
 #include "server/proxy/leader_connection.h"
 #include "server/proxy/routing/request_router.h"
-#include "server/proxy/stream.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
-// One client of the proxy port: its socket, and its links to leaders. With one shard, the client's bytes go directly to
-// the only link. Once there are several, a RequestRouter stands in between.
-class ProxyClient final : public Stream::Owner, private LeaderConnection::Client, private ShardConnections::Sockets {
+// One client of the proxy port: its socket, and its connections to leaders. With one shard, the client's bytes go
+// directly to the only connection. Once there are several, a RequestRouter stands in between.
+class ProxyClient final : private multiplex::ByteStream::Owner,
+                          private LeaderConnection::Client,
+                          private ShardConnections::Sockets {
  public:
-  ProxyClient(net::UniqueStream socket, ClientOrigin origin, Upstream& upstream,
-              std::unique_ptr<net::tls::Codec> codec = nullptr);
+  ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin, Upstream& upstream);
   ~ProxyClient() override { upstream_.held -= held_; }
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
+  [[nodiscard]] std::uint64_t number() const { return number_; }
   // Supplies the input that the client sent before it was passed to the proxy.
   void begin_with(std::string_view input, bool half_closed);
   // Handles timeouts and retries. Called ten times a second.
@@ -32,10 +33,9 @@ class ProxyClient final : public Stream::Owner, private LeaderConnection::Client
   [[nodiscard]] bool done() const { return done_ && !scheduled_; }
 
  private:
-  void on_data(Stream& stream, std::string_view bytes) override;
-  void ended(Stream& stream) override;
-  void failed(Stream& stream) override;
-  void written(Stream&) override;
+  void on_data(std::string_view bytes) override;
+  void on_end(multiplex::End end) override;
+  void on_written() override;
 
   void schedule() override;
   void give_up(std::string_view why) override;
@@ -44,10 +44,11 @@ class ProxyClient final : public Stream::Owner, private LeaderConnection::Client
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
 
   template <class Visit>
-  void for_each_link(Visit visit) {
+  void for_each_leader(Visit visit) {
     visit(own_);
-    for (const auto& [shard, link] : others_) visit(*link);
+    for (const auto& [shard, leader] : others_) visit(*leader);
   }
+  [[nodiscard]] bool is_writing() const { return client_->unsent() > 0; }
   void route_if_sharded();
   void hang_up();
   void exchange();
@@ -55,9 +56,10 @@ class ProxyClient final : public Stream::Owner, private LeaderConnection::Client
   [[nodiscard]] bool over() const { return router_ ? router_->over() : own_.proxied().over(); }
   [[nodiscard]] std::string& to_client() { return router_ ? router_->to_client() : own_.proxied().to_client(); }
 
+  const std::uint64_t number_;
   Upstream& upstream_;
   const ClientOrigin origin_;
-  Stream client_;
+  std::unique_ptr<multiplex::Socket> client_;
   LeaderConnection own_;
   std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;

@@ -14,8 +14,8 @@
 namespace redraft::proxy {
 
 // The port on which a node looks like a single plain Redis, whichever node is the leader (docs/develop/connect.md).
-// Each client gets its own connection to the leader. The port runs on one thread, which talks to the nodes as a client
-// and shares only SharedSettings with its own node.
+// The port runs a Proxy on one thread, which talks to the nodes through sockets and shares only SharedSettings with its
+// own node.
 class ProxyPort {
  public:
   struct Options {
@@ -24,7 +24,6 @@ class ProxyPort {
     std::string unix_socket;  // a path; empty for no unix socket
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
-    bool probes_leader = false;  // probe the leader, so that `error` can report a failure
     Sign sign;                   // proves to a leader that this proxy belongs to a node
     std::string node;            // the socket name that net::Server::listen_to_proxy returned
   };

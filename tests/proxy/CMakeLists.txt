@@ -1,1 +1,1 @@
-redraft_test(proxy_test link_proof_test.cc proxied_connection_test.cc LINK proxied_connection)
+redraft_test(proxy_test link_proof_test.cc proxied_connection_test.cc LINK proxy_core)

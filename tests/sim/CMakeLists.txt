@@ -6,8 +6,8 @@ endif()
 add_library(sim
   choreography.cc client.cc faults.cc history.cc members.cc mix.cc model.cc model_collections.cc network.cc node.cc
   node_disk.cc node_threads.cc observer.cc plan.cc poisoner.cc present_copy.cc progress.cc proxy.cc reference.cc replay.cc rot.cc schedule.cc trace.cc true_time.cc types.cc workload.cc
-  workloads.cc world.cc archive_check.cc archive_volume.cc node_clients.cc session_check.cc)
-target_link_libraries(sim PUBLIC replica proxied_connection fault_file_system PRIVATE warnings)
+  workloads.cc world.cc archive_check.cc archive_volume.cc node_clients.cc node_links.cc session_check.cc)
+target_link_libraries(sim PUBLIC replica proxy_core fault_file_system PRIVATE warnings)
 set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have names in common
 
 add_library(sim_shards
@@ -16,7 +16,7 @@ add_library(sim_shards
   shards/run.cc shards/scenarios.cc shards/scenarios_atomicity.cc shards/scenarios_failover.cc
   shards/scenarios_identity.cc shards/scenarios_outage.cc shards/search_load.cc shards/settle.cc shards/stage.cc
   shards/strict_client.cc)
-target_link_libraries(sim_shards PUBLIC sim proxy_routing PRIVATE warnings)
+target_link_libraries(sim_shards PUBLIC sim PRIVATE warnings)
 
 add_library(sim_runner planted_table.cc runner.cc)
 target_link_libraries(sim_runner PUBLIC sim sim_shards PRIVATE warnings)

@@ -222,7 +222,9 @@ void Node::end_process(bool power) {
   }
   network_.process_gone(id_, power);
   std::map<std::uint64_t, Connection> connections = std::exchange(connections_, {});
+  links_.clear();
   for (auto& [number, connection] : connections) {
+    if (connection.stream != nullptr) continue;
     schedule_.after(random_.between(client_delay_low_us, power ? 500'000 : client_delay_high_us),
                     [end = connection.end, token = connection.token] { end->on_closed(token); });
   }
@@ -313,7 +315,7 @@ void Node::finish_turn() {
     watcher_.ended(*this, "stopped");
     return;
   }
-  if (!inbox_.empty() || !gone_.empty()) wake();
+  if (!inbox_.empty() || !gone_.empty() || !to_flush_.empty() || !turn_actions_.empty() || links_.has_work()) wake();
   arm_timer();
 }
 

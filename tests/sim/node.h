@@ -8,9 +8,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "server/multiplex/accepted_links.h"
 #include "server/replica/apply_record.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/disk/storage.h"
@@ -134,7 +136,8 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   void client_sends(std::uint64_t number, std::string bytes) override;
   void client_closes(std::uint64_t number) override;
   // Like `client_connects`, but at the internal socket for this node's own proxy port.
-  std::uint64_t proxy_connects(ClientEnd& end, std::uint64_t token);
+  // With `as_stream`, the replica takes it for a stream of a link.
+  std::uint64_t proxy_connects(ClientEnd& end, std::uint64_t token, bool as_stream = false);
   // For tests of one node: runs in the next turn, between peers and clients.
   void at_turn(std::function<void()> action);
   [[nodiscard]] replica::Session* session_of(std::uint64_t number);
@@ -186,20 +189,38 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   void on_dial_failed(std::uint64_t node, replica::Lane lane, bool refused) override;
 
  private:
+  class LinkSocket;
+  // The node's end of one stream of a link.
+  struct LinkStream final : multiplex::ByteStream::Owner {
+    LinkStream(Node& at, std::uint64_t connection, std::unique_ptr<multiplex::ByteStream> accepted)
+        : node(at), number(connection), stream(std::move(accepted)) {
+      stream->set_owner(*this);
+      stream->read(true);
+    }
+    void on_data(std::string_view bytes) override;
+    void on_end(multiplex::End end) override;
+    void on_written() override;
+
+    Node& node;
+    const std::uint64_t number;
+    std::unique_ptr<multiplex::ByteStream> stream;
+  };
   struct Connection {
     std::uint64_t number = 0;
     ClientEnd* end = nullptr;
     std::uint64_t token = 0;
     replica::Session* session = nullptr;
-    std::string arrived;  // not yet read from the socket
+    std::unique_ptr<LinkStream> stream = {};  // takes the place of `end` on a link
+    std::string arrived = {};                 // not yet read from the socket
     bool reading = true;
     bool closing = false;
     bool half_closed = false;
     bool from_own_proxy = false;
+    bool as_stream = false;
     std::uint64_t last_arrival_us = 0;  // at the client
     // With io-threads.
-    std::string mailed;  // read by its thread, not yet given to the replica
-    std::string unwritten;
+    std::string mailed = {};  // read by its thread, not yet given to the replica
+    std::string unwritten = {};
     std::size_t written = 0;  // since the replica was told
   };
   using Action = std::function<void()>;
@@ -223,6 +244,12 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   void flush_clients();
   void to_client(Connection& connection, std::string bytes);
   void drop(Connection& connection, bool tell);
+  void tell_closed(const Connection& connection);
+  // Returns a connection, or the socket of a link.
+  [[nodiscard]] Connection* find_socket(std::uint64_t number);
+  void make_link(Connection& connection);
+  void flush_stream(Connection& connection);
+  void flush_links();
   void tell_log_name(const Connection& connection);
   void tell_log_names();
   // Guards an action against the end of the process that planned it.
@@ -292,6 +319,8 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   std::deque<replica::BulkRequest> bulk_queue_;
   bool bulk_busy_ = false;
 
+  std::map<std::uint64_t, LinkSocket*> link_sockets_;  // by the number of the connection that has become the link
+  multiplex::AcceptedLinks links_;
   std::map<std::uint64_t, Connection> connections_;
   std::map<const replica::Session*, std::uint64_t> by_session_;  // looked up, never walked
   std::vector<std::uint64_t> to_flush_;

@@ -24,23 +24,26 @@ std::uint64_t Node::client_connects(ClientEnd& end, std::uint64_t token) {
   return number;
 }
 
-std::uint64_t Node::proxy_connects(ClientEnd& end, std::uint64_t token) {
+std::uint64_t Node::proxy_connects(ClientEnd& end, std::uint64_t token, bool as_stream) {
   const std::uint64_t number = client_connects(end, token);
-  if (number != 0) connections_.at(number).from_own_proxy = true;
+  if (number == 0) return 0;
+  connections_.at(number).from_own_proxy = true;
+  connections_.at(number).as_stream = as_stream;
   return number;
 }
 
 void Node::client_sends(std::uint64_t number, std::string bytes) {
-  const auto found = connections_.find(number);
-  if (found == connections_.end()) return;
-  found->second.arrived += bytes;
-  io_threads > 0 ? wake_thread(thread_of(found->second)) : wake();
+  Connection* const connection = find_socket(number);
+  if (connection == nullptr) return;
+  connection->arrived += bytes;
+  const bool is_link = link_sockets_.contains(number);
+  io_threads > 0 && !is_link ? wake_thread(thread_of(*connection)) : wake();
 }
 
 void Node::client_closes(std::uint64_t number) {
-  const auto found = connections_.find(number);
-  if (found == connections_.end()) return;
-  found->second.half_closed = true;
+  Connection* const connection = find_socket(number);
+  if (connection == nullptr) return;
+  connection->half_closed = true;
   wake();
 }
 
@@ -51,6 +54,7 @@ replica::Session* Node::session_of(std::uint64_t number) {
 
 void Node::serve_clients() {
   tell_log_names();
+  links_.read_now();
   std::vector<std::uint64_t> numbers;
   for (const auto& [number, connection] : connections_) {
     const bool work = io_threads > 0 || connection.session == nullptr || connection.half_closed ||
@@ -66,6 +70,7 @@ void Node::serve_clients() {
       address.local = "10.0.1." + std::to_string(id_) + ":7000";
       address.fd = static_cast<int>(number);
       address.loopback = true;
+      address.on_link = connection.as_stream;
       connection.session = &replica_->client_connected(std::move(address));
       by_session_[connection.session] = number;
       tell_log_name(connection);
@@ -118,14 +123,19 @@ void Node::close_client(replica::Session& session) {
 
 void Node::pause_reading(replica::Session& session) {
   const auto found = by_session_.find(&session);
-  if (found != by_session_.end()) connections_.at(found->second).reading = false;
+  if (found == by_session_.end()) return;
+  Connection& connection = connections_.at(found->second);
+  connection.reading = false;
+  if (connection.stream != nullptr) connection.stream->stream->read(false);
 }
 
 void Node::resume_reading(replica::Session& session) {
   const auto found = by_session_.find(&session);
   if (found == by_session_.end()) return;
-  connections_.at(found->second).reading = true;
-  if (io_threads > 0) wake_thread(thread_of(connections_.at(found->second)));
+  Connection& connection = connections_.at(found->second);
+  connection.reading = true;
+  if (connection.stream != nullptr) connection.stream->stream->read(true);
+  if (io_threads > 0) wake_thread(thread_of(connection));
   at_turn([] {});
 }
 
@@ -136,12 +146,22 @@ void Node::flush_clients() {
     Connection& connection = found->second;
     replica::Session& session = *connection.session;
     session.output_reported = false;
+    if (connection.stream != nullptr) {
+      flush_stream(connection);
+      continue;
+    }
     const std::string output = session.output().substr(session.output_sent);
     session.output().clear();
     session.output_sent = 0;
     if (!output.empty()) io_threads > 0 ? write_by_thread(connection, output) : to_client(connection, output);
-    if (connection.closing && session.output_at_host == 0) drop(connection, true);
+    if (session.output_at_host != 0) continue;
+    if (connection.closing) {
+      drop(connection, true);
+    } else if (session.held(replica::Hold::kBecomingLink)) {
+      make_link(connection);
+    }
   }
+  flush_links();
 }
 
 void Node::to_client(Connection& connection, std::string bytes) {
@@ -153,14 +173,16 @@ void Node::to_client(Connection& connection, std::string bytes) {
   });
 }
 
+void Node::tell_closed(const Connection& connection) {
+  const std::uint64_t at = std::max(connection.last_arrival_us, schedule_.now_us() + client_delay_low_us);
+  schedule_.at(at, [end = connection.end, token = connection.token] { end->on_closed(token); });
+}
+
 void Node::drop(Connection& connection, bool tell) {
-  if (tell) {
-    const std::uint64_t at = std::max(connection.last_arrival_us, schedule_.now_us() + client_delay_low_us);
-    schedule_.at(at, [end = connection.end, token = connection.token] { end->on_closed(token); });
-  }
+  if (tell) tell_closed(connection);
   gone_.push_back(connection.session);
   by_session_.erase(connection.session);
-  connections_.erase(connection.number);
+  connections_.erase(std::uint64_t{connection.number});
   if (!in_turn_) wake();
 }
 

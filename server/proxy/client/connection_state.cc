@@ -374,7 +374,11 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
     add(resp::encode_request(words), names_[kind].size());
   }
   if (subscribed() && move.gap_ms) {
-    add(resp::encode_request({"CLIENT", "PROXIED", "MISSED", std::to_string(*move.gap_ms)}));
+    const std::string gap = std::to_string(*move.gap_ms);
+    const std::string bytes = std::to_string(move.bytes_received.value_or(0));
+    std::vector<std::string_view> words{"CLIENT", "PROXIED", "MISSED", gap};
+    if (move.bytes_received) words.emplace_back(bytes);
+    add(resp::encode_request(words));
   }
   if (monitors_) add(resp::encode_request({"MONITOR"}));
   is_deferred_ = false;

@@ -48,6 +48,7 @@ class ConnectionState {
     bool reports_lost_watches = false;
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
+    std::optional<std::uint64_t> bytes_received = {};  // from the last leader, if the stream to it was lost
     std::string after_login = {};  // a request that must precede the rest of the state
   };
 

@@ -18,6 +18,7 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 
 std::string Handshake::begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof) {
   pending_ = true;
+  protocol_ = 0;
   wait_ = wait;
   proof_ = std::move(proof);
   return proof_ ? LinkProof::challenge_request(origin_.local) : full_request();
@@ -37,7 +38,6 @@ std::string Handshake::basic_request() const {
 }
 
 std::string Handshake::address_request() const {
-  if (!sends_address_) return {};
   return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.peer, origin_.local_address});
 }
 
@@ -47,6 +47,11 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   const Verdict verdict = !proof_        ? Verdict::kPassed
                           : is_challenge ? proof_->on_challenge_reply(reply)
                                          : proof_->on_handshake_reply(reply);
+  // The node has been upgraded since the proxy asked it for a link.
+  if (is_challenge && proof_->offers_link()) {
+    pending_ = false;
+    return Outcome::kTryAnother;
+  }
   // The release e6c4ab9 knows only the basic form.
   if (verdict == Verdict::kPassed && (is_challenge || reply.starts_with("-ERR wrong number of arguments"))) {
     next_request_ = is_challenge ? full_request() : basic_request();
@@ -75,9 +80,7 @@ bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
   const bool kept_id = sends_notes_ && reply.front() == '+';
   is_first_release_ = reply.front() == '-';
   sends_notes_ = reply.front() == '+';
-  has_sessions_ = sends_notes_ && protocol >= 1;
-  knows_watches_ = sends_notes_ && protocol >= 2;
-  sends_address_ = has_sessions_ && !origin_.peer.empty();
+  protocol_ = sends_notes_ ? protocol : 0;
   const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
   term_ = term;
   wall_ms_ = wall_ms;

@@ -20,7 +20,7 @@ struct ClientOrigin {
 };
 
 // Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
-// client's id, the leader's term and the leader's release (docs/internals/decisions/0018-proxy-connections.md).
+// client's id, the leader's term and the leader's release (docs/internals/proxy-protocol.md#the-handshake-of-a-stream).
 class Handshake {
  public:
   // A blocking command that was interrupted by a change of leader, and that the next leader continues.
@@ -38,10 +38,10 @@ class Handshake {
 
   explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
 
-  // Returns the first request of a new connection. Only one to this process's node needs no proof.
+  // Returns the first request of a new connection. Only a connection to an older release needs a proof.
   [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof);
   [[nodiscard]] std::string next_request() { return std::exchange(next_request_, {}); }
-  // Returns the request that follows an accepted handshake. It is empty if the node runs a release that lacks it.
+  // Returns the request that follows an accepted handshake. Requires `sends_address`.
   [[nodiscard]] std::string address_request() const;
   // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
   // still unanswered.
@@ -58,13 +58,15 @@ class Handshake {
   [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
   // Returns the last node's explanation if it waits for its cluster, and otherwise an empty string.
   [[nodiscard]] const std::string& waiting_reason() const { return waiting_reason_; }
-  [[nodiscard]] bool sends_address() const { return sends_address_; }
+  [[nodiscard]] bool sends_address() const { return has_sessions() && !origin_.peer.empty(); }
   // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
   [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
-  [[nodiscard]] bool has_sessions() const { return has_sessions_; }
-  [[nodiscard]] bool knows_watches() const { return knows_watches_; }
+  [[nodiscard]] bool has_sessions() const { return protocol_ >= 1; }
+  [[nodiscard]] bool knows_watches() const { return protocol_ >= 2; }
+  // Returns true if the node marks all its own refusals with kNodeSpeaks.
+  [[nodiscard]] bool is_on_link() const { return protocol_ >= 3; }
   [[nodiscard]] bool sends_notes() const { return sends_notes_; }
   // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
   [[nodiscard]] bool is_first_release() const { return is_first_release_; }
@@ -83,12 +85,10 @@ class Handshake {
   std::string waiting_reason_;
   bool closed_by_leader_ = false;
   bool sends_notes_ = false;
-  bool sends_address_ = false;
-  bool has_sessions_ = false;
-  bool knows_watches_ = false;
   bool is_first_release_ = false;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
+  std::uint64_t protocol_ = 0;  // the last number of the reply to the handshake
   std::uint64_t term_ = 0;
   std::uint64_t wall_ms_ = 0;
   std::uint64_t client_id_ = 0;

@@ -183,6 +183,7 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
 
 void ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
+  stream_.bytes_received += bytes.size();
   while (!bytes.empty() && !wants_another() && !over_) {
     if (replicates() || (stream_.scanner.ended() && !begin_reply(bytes.front()))) {
       to_client_.append(bytes);
@@ -214,7 +215,7 @@ bool ProxiedConnection::begin_reply(char type) {
   if (queue_.empty() || stream_.settled > 0 || matcher_.incomplete()) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) stream_.scanner.split_next_array();
-  if (!asks_for_stream(command) || type == '-' || type == '>' || type == '*') return true;
+  if (!asks_for_stream(command) || std::string_view("-|>*").find(type) != std::string_view::npos) return true;
   ensure(queue_.size() == 1 && stream_.ahead == 0, "nothing is sent after SYNC until the node has accepted it");
   stream_.output.append(requests_.unsent());
   requests_ = {};
@@ -239,14 +240,14 @@ void ProxiedConnection::begin_passing() {
 }
 
 void ProxiedConnection::take(std::string_view reply) {
-  if (reply.front() == '-' && reply.starts_with(kDismissed)) {
+  if (own_error_in(reply).starts_with(kDismissed)) {
     over_ = true;
   } else if (is_note(reply)) {
     on_note(Note(reply));
   } else if (is_push(reply)) {
     push(reply);
   } else if (handshake_.pending()) {
-    on_handshake_reply(reply);
+    on_handshake_reply(without_mark(reply));
   } else if (!stream_.steps.empty()) {
     on_step_reply(reply);
   } else if (reply == kDeferred) {
@@ -267,15 +268,24 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
   return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
 }
 
+// Returns the error in a reply that the node itself has made, or an empty string. An older release marks only a few of
+// those, so any of its errors counts.
+std::string_view ProxiedConnection::own_error_in(std::string_view reply) const {
+  if (reply.front() == '-') return handshake_.is_on_link() ? std::string_view() : reply;
+  return reply.front() == '|' && reply.starts_with(kNodeSpeaks) ? without_mark(reply) : std::string_view();
+}
+
 // Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
-// A script can return any error, even after writing, so its redirects count only if marked with kNodeSpeaks.
+// A script can return any error, even after writing, so an older release marks the redirects of scripts.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
-  if (reply.front() != '-' && reply.front() != kNodeSpeaks.front()) return false;
+  const std::string_view error = own_error_in(reply);
+  if (error.empty()) return false;
   if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
-  if (reply.front() != '-') return reply.starts_with(kNodeSpeaks) && is_redirect(reply.substr(kNodeSpeaks.size()));
-  if (is_redirect(reply)) return handshake_.is_first_release() || !commands::is_script_call(*request.command);
-  if (!is_in_doubt(reply)) return false;
-  // A read that goes through the log can get INDOUBT too. A second one in a term is the command's own reply.
+  if (is_redirect(error)) {
+    return error.size() < reply.size() || handshake_.is_first_release() || !commands::is_script_call(*request.command);
+  }
+  if (!is_in_doubt(error)) return false;
+  // A read that goes through the log can get INDOUBT too. A second one in a term is final.
   const bool session_tells = session_.active() && (request.recorded || (!request.in_doubt && !request.queued));
   return session_tells ? oldest_.doubted_term != term() : resends_by_id(request);
 }
@@ -284,18 +294,18 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
 bool ProxiedConnection::answer_front(std::string_view reply) {
   ensure(!queue_.empty(), "a reply that is no push message has a request");
   const Request& request = queue_.front();
+  const bool misrouted = is_misrouted(reply);
+  if (!misrouted) reply = without_mark(reply);
   std::string cancelled;
   if (request.discards && reply.front() != '-') {
     reply = cancelled = answered_.reply_to_cancelled_exec();
   } else if (request.discards) {
     over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
   }
-  const bool misrouted = is_misrouted(reply);
   if (misrouted || request.command->id == CommandId::kClientProxied) misrouted_ = misrouted;
   if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
   const ReplyMatcher::Verdict verdict =
-      matcher_.take(answered_, *request.command, requests_.unanswered().substr(0, request.size),
-                    reply.substr(misrouted ? kNodeSpeaks.size() : 0));
+      matcher_.take(answered_, *request.command, requests_.unanswered().substr(0, request.size), without_mark(reply));
   if (verdict.shown) to_client_.append(reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || is_in_doubt(reply))) over_ = true;
@@ -377,7 +387,9 @@ void ProxiedConnection::rebuild() {
                              .repeats_watches = handshake_.sends_notes() && departure_ != Departure::kLost,
                              .gap_ms = {}};
   move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
-  if (handshake_.sends_notes() && gap_began_ms_) move.gap_ms = now_ms_ - *gap_began_ms_;
+  if (handshake_.sends_notes() && gap_) move.gap_ms = now_ms_ - gap_->began_ms;
+  if (gap_) move.bytes_received = std::exchange(gap_->bytes_received, std::nullopt);
+  if (!handshake_.is_on_link()) move.bytes_received.reset();
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, requests_.unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
@@ -391,11 +403,12 @@ void ProxiedConnection::send_step(Step step) {
 }
 
 void ProxiedConnection::on_step_reply(std::string_view reply) {
-  if (is_redirect(reply) || reply.starts_with(kNodeSpeaks)) {
+  if (is_misrouted(reply) || is_redirect(without_mark(reply))) {
     if (is_misrouted(reply)) answered_.break_watch();  // a watched key has moved to another shard
     note_leader(reply);
     return leave_leader();
   }
+  reply = without_mark(reply);
   const Step::Kind kind = stream_.steps.front().kind;
   if (--stream_.steps.front().replies == 0) stream_.steps.pop_front();
   if (awaits_outcome()) return on_outcome(reply);
@@ -410,8 +423,8 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
 // The function also runs after a session was renewed at the same leader.
 void ProxiedConnection::finish_rebuild() {
   // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
-  if (gap_began_ms_ || deferred_state_ != DeferredState::kNone) push(answered_.cache_flush());
-  gap_began_ms_.reset();
+  if (gap_ || deferred_state_ != DeferredState::kNone) push(answered_.cache_flush());
+  gap_.reset();
   if (stream_.backlog == Stream::Backlog::kBeingChecked && !session_.needs_begin())
     stream_.backlog = Stream::Backlog::kNone;
   if (departure_ == Departure::kLost) departure_ = Departure::kUnplanned;

@@ -86,8 +86,8 @@ class ProxiedConnection {
   void set_client_unread(bool unread);
   // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
   [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
-  // Call this when a connection to the presumed leader has been established. `proof` is required unless that is
-  // this process's node.
+  // Call this when a connection to the presumed leader has been established. Only a connection to an older
+  // release has a `proof`.
   void connected(std::optional<LinkProof> proof = std::nullopt);
   [[nodiscard]] const Handshake& handshake() const { return handshake_; }
   void from_leader(std::string_view bytes);
@@ -96,6 +96,8 @@ class ProxiedConnection {
   // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
   // disconnect the client.
   void closed();
+  // Call this when the link was closed or reset, which says nothing about this client.
+  void link_broken();
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
   [[nodiscard]] std::string& to_leader() { return stream_.output; }
@@ -114,6 +116,11 @@ class ProxiedConnection {
   // Returns true if the proxy could drop its connection to the leader now without giving the client an error or
   // disconnecting it.
   [[nodiscard]] bool can_move() const;
+  // Returns true if the client has had a leader, and waits for no reply or message.
+  [[nodiscard]] bool is_idle() const {
+    return handshake_.term() != 0 && requests_.unanswered().empty() && !half_closed() && !answered_.subscribed() &&
+           answered_.cache_flush().empty() && !answered_.is_watching();
+  }
   // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
   [[nodiscard]] bool replicates() const { return stream_.mode == Stream::Mode::kReplicating; }
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
@@ -202,6 +209,12 @@ class ProxiedConnection {
     std::uint64_t doubted_ms = 0;
   };
 
+  // The time during which published messages could not reach the client.
+  struct Gap {
+    std::uint64_t began_ms = 0;
+    std::optional<std::uint64_t> bytes_received = {};  // on the stream that was lost, until a leader has been told
+  };
+
   // The state of the stream to one node. It is discarded when the proxy leaves that node.
   struct Stream {
     enum class Mode : std::uint8_t {
@@ -232,6 +245,7 @@ class ProxiedConnection {
     // to a later request proves that they have all arrived.
     enum class Backlog : std::uint8_t { kNone, kPossible, kBeingChecked } backlog = Backlog::kNone;
 
+    std::uint64_t bytes_received = 0;
     resp::ReplyScanner scanner;
     std::string partial;  // the beginning of an incomplete reply
     LongReply long_reply = LongReply::kNone;
@@ -249,6 +263,7 @@ class ProxiedConnection {
   void begin_passing();
   void take(std::string_view reply);
   [[nodiscard]] bool is_push(std::string_view reply) const;
+  [[nodiscard]] std::string_view own_error_in(std::string_view reply) const;
   [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
   [[nodiscard]] bool answer_front(std::string_view reply);
   void push(std::string_view message);
@@ -297,7 +312,7 @@ class ProxiedConnection {
   std::uint64_t last_input_ms_ = 0;
   std::string leader_;
   bool has_refused_ = false;                   // `give_up` has answered a request since the last accepted handshake
-  std::optional<std::uint64_t> gap_began_ms_;  // the time since which published messages could not reach the client
+  std::optional<Gap> gap_;
 
   // The requests.
   RequestBuffer requests_;

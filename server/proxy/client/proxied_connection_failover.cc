@@ -63,8 +63,9 @@ void ProxiedConnection::on_deferral() {
 // Leaves the leader of a session at its first refusal. A node that has redirected a request runs no later one.
 void ProxiedConnection::on_refusal(std::string_view reply) {
   note_leader(reply);
-  if (is_in_doubt(reply)) oldest_.doubted_term = term();
-  const std::size_t not_run = is_in_doubt(reply) ? 0 : is_misrouted(reply) ? 1 : queue_.size();
+  const bool in_doubt = is_in_doubt(without_mark(reply));
+  if (in_doubt) oldest_.doubted_term = term();
+  const std::size_t not_run = in_doubt ? 0 : is_misrouted(reply) ? 1 : queue_.size();
   for (std::size_t i = 0; i < not_run; ++i) queue_[i].in_doubt = false;
   leave_leader();
 }
@@ -73,14 +74,16 @@ void ProxiedConnection::on_refusal(std::string_view reply) {
 // leader can tell what has run, so the proxy waits for the node's reply to every request.
 void ProxiedConnection::settle(Request& request, std::string_view reply) {
   if (!refuses(request, reply)) {
-    over_ = request.has_parts && reply.front() != '-';  // only the oldest request's multi-part reply can be matched
+    over_ = request.has_parts &&
+            without_mark(reply).front() != '-';  // only the oldest request's multi-part reply can be matched
     request.in_doubt = (request.queued ? reply != "+QUEUED\r\n" : request.in_doubt) &&
-                       !is_error_without_effect(*request.command, reply) && !is_misrouted(reply);
+                       !is_error_without_effect(*request.command, without_mark(reply)) && !is_misrouted(reply);
     request.reply = reply;
   } else {
     note_leader(reply);
-    request.in_doubt = request.in_doubt && is_in_doubt(reply);
-    if (is_in_doubt(reply) && stream_.settled == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
+    const bool in_doubt = is_in_doubt(without_mark(reply));
+    request.in_doubt = request.in_doubt && in_doubt;
+    if (in_doubt && stream_.settled == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
       oldest_.doubted_ms = now_ms_;
     }
   }
@@ -118,6 +121,10 @@ bool ProxiedConnection::can_move() const {
 
 void ProxiedConnection::closed() {
   if (open()) handshake_.closed_by_leader();
+  link_broken();
+}
+
+void ProxiedConnection::link_broken() {
   last_input_ms_ = now_ms_;  // everything that the node sent has been received
   lost();
 }
@@ -127,7 +134,7 @@ void ProxiedConnection::lost() {
     over_ = true;
     return;
   }
-  if (open() && !gap_began_ms_) gap_began_ms_ = last_input_ms_;
+  if (open() && !gap_) gap_ = Gap{last_input_ms_, stream_.bytes_received};
   departure_ = open() || departure_ == Departure::kLost ? Departure::kLost : Departure::kUnplanned;
   leader_.clear();
   for (Request& request : queue_) {
@@ -152,7 +159,7 @@ void ProxiedConnection::leave_leader() {
   if (open() && stream_.steps.empty() && departure_ != Departure::kLost) {
     departure_ = stream_.transferring ? Departure::kPlanned : Departure::kUnplanned;
   }
-  if (open() && !gap_began_ms_) gap_began_ms_ = now_ms_;
+  if (open() && !gap_) gap_ = Gap{now_ms_};
   stream_ = {};
   rewind();
   requests_.compact();

@@ -24,6 +24,7 @@ LinkProof::Verdict LinkProof::on_challenge_reply(std::string_view reply) {
   awaits_challenge_ = false;
   std::string_view words = reply;
   if (take_word(words) == "+CHALLENGE") challenge_ = take_word(words);
+  offers_link_ = !challenge_.empty() && take_word(words) == "LINK";
   if (!challenge_.empty()) return Verdict::kPassed;
   for (std::size_t level = std::max<std::size_t>(level_, 1); level <= kOldChallengeReplies.size(); ++level) {
     if (reply.starts_with(kOldChallengeReplies[level - 1])) return Verdict::kPassed;
@@ -68,6 +69,11 @@ void Credentials::update(std::string_view text) {
     const auto key = static_cast<store::ShardId>(identities_.empty() ? 0 : shard);
     identities_[key] = {std::string(identity), take_number(text)};
   }
+}
+
+std::string Credentials::identities_for(store::ShardId shard) const {
+  const auto to = identities_.find(shard);
+  return to == identities_.end() ? std::string() : identities_.at(0).text + ' ' + to->second.text;
 }
 
 std::optional<LinkProof> Credentials::proof_for(store::ShardId shard) {

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,7 +19,7 @@ namespace redraft::proxy {
 using Sign = std::function<std::string(std::string_view text)>;
 
 // The proxy's side of the exchange in which it and another node prove their cluster and shard to each other, on one
-// connection (docs/internals/decisions/0018-proxy-connections.md). Send `challenge_request`, and pass the reply to
+// connection (docs/internals/proxy-protocol.md#opening-a-link). Send `challenge_request`, and pass the reply to
 // `on_challenge_reply`. Then send the `handshake`, and pass that reply to `on_handshake_reply`.
 class LinkProof {
  public:
@@ -36,6 +38,8 @@ class LinkProof {
   [[nodiscard]] static std::string challenge_request(bool local);
   [[nodiscard]] bool awaits_challenge() const { return awaits_challenge_; }
   [[nodiscard]] Verdict on_challenge_reply(std::string_view reply);
+  // Returns true if the challenge has come from a release that knows links.
+  [[nodiscard]] bool offers_link() const { return offers_link_; }
   // Returns the request with these words, followed by the proof unless the node runs an older release.
   [[nodiscard]] std::string handshake(std::vector<std::string_view> words) const;
   [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
@@ -53,6 +57,7 @@ class LinkProof {
   std::string to_;
   std::uint64_t level_;
   bool awaits_challenge_ = true;
+  bool offers_link_ = false;
   std::string challenge_;  // empty if the node runs an older release
   std::string_view mismatch_;
 };
@@ -68,6 +73,17 @@ class Credentials {
   // Returns the proof for a new connection to a node of this shard, where 0 is the proxy's own. Returns nothing if the
   // shard's identity is not known yet.
   [[nodiscard]] std::optional<LinkProof> proof_for(store::ShardId shard);
+  // Returns the two identities that such a proof would name, or an empty string.
+  [[nodiscard]] std::string identities_for(store::ShardId shard) const;
+  [[nodiscard]] const std::string& unique() const { return unique_; }
+
+  // The expected identity, the address and the reason of a mismatch.
+  using Mismatch = std::array<std::string, 3>;
+  void note_mismatch(const LinkProof& proof, const std::string& address) {
+    mismatches_.insert({proof.expected(), address, std::string(proof.mismatch())});
+  }
+  // Returns those that this process's node has yet to be told of.
+  [[nodiscard]] std::set<Mismatch> take_mismatches() { return std::exchange(mismatches_, {}); }
 
  private:
   struct Identity {
@@ -79,6 +95,7 @@ class Credentials {
   std::string unique_;
   std::uint64_t nonces_ = 0;
   std::map<store::ShardId, Identity> identities_;
+  std::set<Mismatch> mismatches_;
 };
 
 }  // namespace redraft::proxy

@@ -13,7 +13,8 @@
 
 namespace redraft::proxy {
 
-// The messages of a node that are meant for the proxy and not for its client; see server/replica/proxy_link.h.
+// The messages of a node that are meant for the proxy and not for its client
+// (docs/internals/proxy-protocol.md).
 inline constexpr std::string_view kDismissed = "-CLOSED by the server";
 inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
 inline constexpr std::string_view kDeferred = "|0\r\n-DEFERRED\r\n";
@@ -37,6 +38,11 @@ inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
 [[nodiscard]] inline bool is_note(std::string_view reply) {
   return reply.starts_with('>') && kind_of(reply) == "proxy-note";
+}
+
+// Returns the reply without the mark of the node's own errors.
+[[nodiscard]] inline std::string_view without_mark(std::string_view reply) {
+  return reply.starts_with('|') && reply.starts_with(kNodeSpeaks) ? reply.substr(kNodeSpeaks.size()) : reply;
 }
 
 // Returns true if the node refuses a request because it is not the leader. The errors about other shards are final.
@@ -101,7 +107,7 @@ struct Misrouted {
 
 // Returns the address of "-MOVED 1234 host:port". Other refusals name no leader.
 [[nodiscard]] inline std::optional<std::string> address_in_redirect(std::string_view reply) {
-  if (reply.starts_with(kNodeSpeaks)) reply.remove_prefix(kNodeSpeaks.size());
+  reply = without_mark(reply);
   if (!reply.starts_with("-MOVED ")) return std::nullopt;
   reply = reply.substr(0, reply.find('\r'));
   return std::string(reply.substr(reply.rfind(' ') + 1));

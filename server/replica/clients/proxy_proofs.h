@@ -11,7 +11,7 @@
 namespace redraft::replica {
 
 // The node's side of the exchange in which a proxy port and a node prove to each other which cluster and shard they
-// belong to (docs/internals/decisions/0018-proxy-connections.md). Only this class makes a session a proxied one.
+// belong to (docs/internals/proxy-protocol.md). Only this class makes a session a proxied one.
 class ProxyProofs {
  public:
   using Arguments = std::span<const std::string_view>;

@@ -3,7 +3,7 @@
 namespace redraft::replica::local {
 
 // Handles CLIENT PROXIED, the command with which a proxy port talks to a node
-// (docs/internals/decisions/0018-proxy-connections.md). The forms LOCAL and REMOTE are the handshake, which a proxy
+// (docs/internals/proxy-protocol.md). The forms LOCAL and REMOTE are the handshake, which a proxy
 // sends first on each connection. ProxyProofs has already checked who sent it.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;

@@ -60,6 +60,7 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   const std::uint64_t confirmed = planted::is(planted::Bug::kReplyDroppedUnconfirmed) ? request.number : mark.confirmed;
   SessionTable::Session* const session =
       mark.term == applied_term_.value ? table.open(request.session, confirmed) : nullptr;
+  if (session == nullptr && planted::is(planted::Bug::kRequestAfterSessionEnd)) return execute(command, reply, ran);
   if (session == nullptr) return refuse_ended_session(reply, ran);
   if (command.header.id == commands::CommandId::kProxySession) return add_replies(table, *session, command.arguments);
   ran.is_read =

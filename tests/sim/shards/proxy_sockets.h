@@ -1,10 +1,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "server/proxy/host.h"
 #include "tests/sim/node.h"
 
 namespace redraft::sim::shards {
@@ -13,48 +17,57 @@ namespace redraft::sim::shards {
 // called from the schedule, never from inside a call of this class.
 class ProxySockets final : private ClientEnd {
  public:
-  class Owner {
-   public:
-    virtual ~Owner() = default;
-    virtual void on_connected() = 0;
-    virtual void on_data(std::string_view bytes) = 0;
-    // The connection was refused, or the node has closed it. The owner must still call `close`.
-    virtual void on_end() = 0;
-  };
+  // `runs` returns false while the proxy's process is stopped or dead. `end_turn` is called after owners were.
+  ProxySockets(Node& own, Schedule& schedule, const Network& network, std::uint64_t seed, std::function<bool()> runs,
+               std::function<void()> end_turn)
+      : own_(own),
+        schedule_(schedule),
+        network_(network),
+        random_(seed),
+        runs_(std::move(runs)),
+        end_turn_(std::move(end_turn)) {}
 
-  ProxySockets(Node& own, Schedule& schedule, const Network& network, std::uint64_t seed)
-      : own_(own), schedule_(schedule), network_(network), random_(seed) {}
+  // The socket can be written to at once. A connection to this machine's own node uses the internal socket.
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> open(Node& node);
+  [[nodiscard]] std::unique_ptr<proxy::Host::Attempt> connect(Node& node, proxy::Host::Connected connected);
 
-  // Returns the socket's id, which is not 0. A connection to this machine's own node uses the internal socket.
-  [[nodiscard]] std::uint64_t open(Node& node, Owner& owner);
-  void write(std::uint64_t id, std::string_view bytes);
-  // The bytes that were written still arrive. The owner is not called any more.
-  void close(std::uint64_t id);
-
+  // ---- Faults of the present connections to other machines
+  void stall(std::uint64_t duration_us);
+  // The proxy sees the reset at once. The node gets a part of the bytes in flight and then the reset, after the delay.
+  void reset(std::uint64_t delay_us);
   // If this is set, cuts affect only the peer ports.
   bool ignores_cuts = false;
 
  private:
-  struct Socket {
+  class Handle;
+  class Connecting;
+
+  struct Wire {
     Node* node = nullptr;
-    Owner* owner = nullptr;    // null after `close`
+    Handle* handle = nullptr;  // null once the proxy has closed or lost the socket
     std::uint64_t number = 0;  // at the node; 0 until it has accepted the connection
     std::string outgoing = {};
     std::string incoming = {};
+    std::uint64_t stalled_until_us = 0;
     bool ended = false;
     bool scheduled = false;
   };
 
   void on_bytes(std::uint64_t token, std::string_view bytes) override;
   void on_closed(std::uint64_t token) override;
+  void send(std::uint64_t id, std::string_view bytes);
+  void send_heartbeat_later(std::uint64_t id);
   void transfer_later(std::uint64_t id, std::uint64_t delay_us);
   void transfer(std::uint64_t id);
+  void deliver(Wire& wire);
 
   Node& own_;
   Schedule& schedule_;
   const Network& network_;
   Random random_;
-  std::map<std::uint64_t, Socket> sockets_;
+  std::function<bool()> runs_;
+  std::function<void()> end_turn_;
+  std::map<std::uint64_t, Wire> wires_;
   std::uint64_t last_id_ = 0;
 };
 

@@ -74,6 +74,13 @@ std::span<const Scenario> scenarios() {
       {"failover", 1, play_failover, {kReplyDroppedUnconfirmed, kReadResentAfterWrite}, with_followers},
       {"sharded-failover", 2, play_failover, {}, with_followers},
       {"failover-with-ids", 2, play_failover, {}, with_write_ids},
+      {"broken-links",
+       1,
+       play_broken_links,
+       {kCreditLost, kReplyToOtherStream, kRequestAfterSessionEnd},
+       with_followers},
+      {"sharded-broken-links", 2, play_broken_links, {}, with_followers},
+      {"silent-proxy", 1, play_silent_proxy, {kSilentProxyKeepsSessions}, with_followers},
   };
   return all;
 }

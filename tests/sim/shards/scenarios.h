@@ -47,6 +47,8 @@ void play_deep_reply(Stage& stage);
 
 // scenarios_failover.cc
 void play_failover(Stage& stage);
+void play_broken_links(Stage& stage);
+void play_silent_proxy(Stage& stage);
 
 // scenarios_outage.cc
 void play_shard_down(Stage& stage);

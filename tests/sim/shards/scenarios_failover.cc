@@ -1,5 +1,5 @@
-// Leaders fail while clients work at a proxy port whose node stays up. Each client has its own keys, so a single store
-// without failures can tell all its replies in advance.
+// Leaders and links fail while clients work at a proxy port whose node stays up. Each client has its own keys, so a
+// single store without failures can tell all its replies in advance.
 
 #include <algorithm>
 #include <array>
@@ -157,10 +157,15 @@ class Worker {
   std::uint64_t pushes_ = 0;
 };
 
+enum class Victims : std::uint8_t { kLeaders, kLinks };
+
 class FailoverRun {
  public:
-  explicit FailoverRun(Stage& stage)
-      : stage_(stage), cluster_(stage.cluster), host_(*stage.proxy_port(*stage.shuffled_shards()[0]).node) {
+  FailoverRun(Stage& stage, Victims victims)
+      : stage_(stage),
+        victims_(victims),
+        cluster_(stage.cluster),
+        host_(*stage.proxy_port(*stage.shuffled_shards()[0]).node) {
     reference_.begin_entry(1, kWallAtStart_ms, commands::kNewestLevel);
     ProxyPort& port = cluster_.proxy_port(host_);
     if (stage.random.chance(1, 2)) port.ignore_cuts();
@@ -174,10 +179,12 @@ class FailoverRun {
       Shard& shard = *stage_.shuffled_shards()[0];
       if (cluster_.shards().size() > 1 && uses_sessions(cluster_.plan) && stage_.random.chance(1, 3)) move_busy_slot();
       work_for(stage_.random.skewed(2'000, 30'000));
-      strike(shard, *stage_.main_port(shard).node);
+      if (victims_ == Victims::kLinks) disturb_links();
+      if (victims_ == Victims::kLeaders || stage_.random.chance(1, 3)) strike(shard, *stage_.main_port(shard).node);
       work_for(stage_.random.skewed(1'000, 10'000));
+      if (victims_ == Victims::kLinks && stage_.random.chance(1, 2)) disturb_links();
       // The successor sometimes fails too, at about the time when the proxy asks it for the outcome.
-      if (stage_.random.chance(1, 3)) strike_successor(shard);
+      if (faults_ > 0 && stage_.random.chance(1, 3)) strike_successor(shard);
       await_replies();
       stage_.heal();
       stage_.await(5 * kOneSecond_us, "a node stays paused", [this] { return faults_ == 0; });
@@ -200,6 +207,20 @@ class FailoverRun {
     const std::string& tag = workers_[stage_.random.below(workers_.size())].any_tag();
     const std::vector<Shard*> shards = stage_.shuffled_shards();
     stage_.start_move({tag}, *shards[shards[0] == cluster_.owner_of(store::slot_of(tag)) ? 1 : 0]);
+  }
+
+  // A stall may end before or after either side takes it for silence. A reset may reach the node long after the proxy.
+  void disturb_links() {
+    ProxySockets& sockets = cluster_.proxy_port(host_).sockets();
+    if (stage_.random.chance(2, 3)) {
+      stage_.count_fault(FaultKind::kSlowLink);
+      sockets.stall(stage_.random.between(1'000, 1'500'000));
+      work_for(stage_.random.skewed(100, 20'000));
+    }
+    if (stage_.random.chance(1, 2)) {
+      stage_.count_fault(FaultKind::kReset);
+      sockets.reset(stage_.random.skewed(10, 400'000));
+    }
   }
 
   // The port's own node is only cut off, because its clients would otherwise be disconnected.
@@ -267,6 +288,7 @@ class FailoverRun {
   }
 
   Stage& stage_;
+  const Victims victims_;
   Cluster& cluster_;
   Node& host_;  // has the proxy port
   Reference reference_;
@@ -277,7 +299,31 @@ class FailoverRun {
 }  // namespace
 
 void play_failover(Stage& stage) {
-  FailoverRun(stage).play();
+  FailoverRun(stage, Victims::kLeaders).play();
+}
+
+void play_broken_links(Stage& stage) {
+  FailoverRun(stage, Victims::kLinks).play();
+}
+
+// Workers wait for jobs at a follower, which stops or is cut off. The jobs that come later must not go to them.
+void play_silent_proxy(Stage& stage) {
+  Shard& shard = stage.home();
+  Node& leader = *stage.main_port(shard).node;
+  Node& host = **std::ranges::find_if(shard.nodes(), [&leader](const auto& node) { return node.get() != &leader; });
+  const std::string queue = stage.new_key(shard);
+  const std::uint64_t workers = stage.random.between(1, 5);
+  for (std::uint64_t i = 0; i < workers; ++i) stage.send({&host, true}, {{"BRPOP", queue, "0"}});
+  stage.await(5 * kOneSecond_us, "the workers do not block",
+              [&] { return leader.replica().store()->waiters().size() == workers; });
+  const bool stops = stage.random.chance(1, 2);
+  stage.count_fault(stops ? FaultKind::kPause : FaultKind::kPartition);
+  stops ? host.pause() : stage.cut_between(host, leader);
+  stage.wait(stage.cluster.plan.election_timeout_ms * kMillisecond_us + 800'000);
+  for (std::uint64_t i = 0; i < workers; ++i) stage.ask({&leader, false}, {{"LPUSH", queue, "job"}});
+  const resp::Reply length = stage.ask({&leader, false}, {{"LLEN", queue}}).reply;
+  stage.require(length.text == std::to_string(workers), "a job goes to a worker whose proxy is silent");
+  host.resume();
 }
 
 }  // namespace redraft::sim::shards

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "server/proxy/link/links.h"
+
+namespace redraft::proxy {
+
+// Gets one client a stream to a node, one at a time. Toward a node of an older release, that is a connection of its
+// own.
+class Dial final : private Link::Waiter {
+ public:
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    // Returns true if the client loses nothing by waiting for the other clients.
+    [[nodiscard]] virtual bool is_idle() const = 0;
+    // Only a connection to an older release has a `proof`.
+    virtual void on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) = 0;
+    virtual void on_failure(const Link::Failure& failure) = 0;
+  };
+
+  Dial(Links& links, store::ShardId shard, Owner& owner) : links_(links), shard_(shard), owner_(owner) {}
+  ~Dial() override { finish(); }
+  Dial(const Dial&) = delete;
+  Dial& operator=(const Dial&) = delete;
+
+  // Connects to host:port, or to this process's node if `address` is empty. Cancels the previous attempt.
+  void start(const std::string& address);
+  // Gets a client that is not idle its stream now, if the link is ready.
+  void hurry();
+  // Cancels the attempt. Also call it when the node has answered on the stream, which makes room for the next client.
+  void finish();
+
+  [[nodiscard]] bool in_flight() const { return place_.has_value() || attempt_ != nullptr; }
+  [[nodiscard]] bool reaches_node() const { return place_ && link_->reaches_node(); }
+  // Returns the address of the last attempt.
+  [[nodiscard]] const std::string& address() const { return address_; }
+
+ private:
+  [[nodiscard]] bool is_idle() const override { return owner_.is_idle(); }
+  void proceed() override;
+  void connected_directly(std::unique_ptr<multiplex::Socket> socket);
+
+  Links& links_;
+  const store::ShardId shard_;
+  Owner& owner_;
+  std::string address_;
+  Link* link_ = nullptr;  // set while the client waits there, or counts as an idle handshake
+  std::optional<Link::Place> place_;
+  std::unique_ptr<Host::Attempt> attempt_;
+};
+
+}  // namespace redraft::proxy

@@ -1,0 +1,111 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "server/multiplex/multiplexer.h"
+#include "server/proxy/host.h"
+#include "server/proxy/link/link_proof.h"
+
+namespace redraft::proxy {
+
+// The proxy's end of its link to one node (docs/internals/proxy-protocol.md#opening-a-link). The class connects and
+// proves the link whenever a client needs it, and decides in which order the waiting clients get their streams.
+class Link final : private multiplex::ByteStream::Owner {
+ public:
+  enum class State : std::uint8_t {
+    kDown,
+    kConnecting,
+    kProving,
+    kOpen,
+    kOlderRelease,  // the node knows no links, so each client needs a connection of its own
+  };
+  // A client that waits for a stream.
+  class Waiter {
+   public:
+    virtual ~Waiter() = default;
+    [[nodiscard]] virtual bool is_idle() const = 0;
+    // Called when it is the client's turn, or the attempt has failed. The waiter must call `leave`.
+    virtual void proceed() = 0;
+  };
+  using Place = std::list<Waiter*>::iterator;
+  // Why the last attempt has failed. All fields are empty if it has not.
+  struct Failure {
+    std::string reason;
+    std::string rejection = {};      // the error with which the node has refused the connection
+    std::string_view mismatch = {};  // as in LinkProof
+  };
+
+  // An empty `address` is that of this process's node. `name` tells the node which earlier link this one replaces.
+  Link(Host& host, Credentials& credentials, store::ShardId shard, std::string address, std::string name)
+      : host_(host), credentials_(credentials), shard_(shard), address_(std::move(address)), name_(std::move(name)) {}
+
+  [[nodiscard]] State state() const { return streams_ != nullptr && streams_->ended() ? State::kDown : state_; }
+  [[nodiscard]] bool is_ready() const { return state() == State::kOpen || state() == State::kOlderRelease; }
+  // Returns true if the node is there, even if it is too busy to answer.
+  [[nodiscard]] bool reaches_node() const { return is_ready() || (state_ == State::kProving && !was_silent_); }
+  [[nodiscard]] const Failure& failure() const { return failure_; }
+
+  [[nodiscard]] Place join(Waiter& waiter);
+  void leave(Place place) { waiters_.erase(place); }
+  // Requires kOpen.
+  [[nodiscard]] std::unique_ptr<multiplex::ByteStream> open_stream() { return streams_->open(); }
+  // Count the idle clients whose handshakes are in flight. Only a few are, so that they delay no busy client.
+  void begin_idle_handshake() { ++idle_handshakes_; }
+  void end_idle_handshake() { --idle_handshakes_; }
+  // Connects although no client waits, but not often.
+  void keep_up();
+
+  // Call these in each event loop iteration, outside the sockets' callbacks: before and after the clients act.
+  void step();
+  void flush();
+  [[nodiscard]] bool has_work() const;
+  // Handles timeouts. Returns false if the link has not been needed for a while.
+  [[nodiscard]] bool advance();
+
+ private:
+  void on_data(std::string_view bytes) override { reply_.append(bytes); }
+  void on_end(multiplex::End) override { has_closed_ = true; }
+  void on_written() override {}
+
+  void enter(State state);
+  void connect();
+  void connected(std::unique_ptr<multiplex::Socket> socket);
+  void prove();
+  void take_reply(const std::string& reply);
+  void fail(Failure failure);
+  [[nodiscard]] bool admits_idle_waiter() const;
+
+  Host& host_;
+  Credentials& credentials_;
+  const store::ShardId shard_;
+  const std::string address_;
+  const std::string name_;
+
+  State state_ = State::kDown;
+  std::optional<std::uint64_t> entered_ms_;  // when the state began; unset before the first attempt
+  std::uint64_t needed_ms_ = host_.now_ms();
+  Failure failure_;
+  bool was_silent_ = false;  // the last open link has ended in silence
+
+  std::unique_ptr<Host::Attempt> attempt_;
+  // While the link is being proven.
+  std::unique_ptr<multiplex::Socket> socket_;
+  std::optional<LinkProof> proof_;
+  std::string request_;
+  std::string reply_;
+  bool has_closed_ = false;
+  // While it is open.
+  std::unique_ptr<multiplex::Multiplexer> streams_;
+
+  std::list<Waiter*> waiters_;
+  std::size_t idle_handshakes_ = 0;
+};
+
+}  // namespace redraft::proxy

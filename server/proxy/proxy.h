@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "server/proxy/proxy_client.h"
+#include "server/proxy/upstream.h"
+
+namespace redraft::proxy {
+
+// The clients of a proxy port and its links to nodes. Sockets and time reach it only through its Host, so the simulator
+// runs it too.
+class Proxy {
+ public:
+  static constexpr std::uint64_t kTick_ms = 100;
+
+  Proxy(Host& host, Credentials credentials) : upstream_{.host = host, .links = {host, std::move(credentials)}} {}
+
+  [[nodiscard]] Upstream& upstream() { return upstream_; }
+  ProxyClient& add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin);
+  [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
+  // Handles timeouts and retries. Call it every kTick_ms.
+  void tick();
+  // Acts on all events since the last call. Call it in each event loop iteration, outside the sockets' callbacks.
+  void end_turn();
+  // Returns why the leader cannot be reached, as a phrase to follow "the proxy port", or an empty string.
+  [[nodiscard]] const std::string& error() const { return error_; }
+
+ private:
+  void keep_links_up();
+
+  Upstream upstream_;
+  // By number. They are destroyed before the links.
+  std::map<std::uint64_t, std::unique_ptr<ProxyClient>> clients_;
+  std::uint64_t last_number_ = 0;
+  std::uint32_t failing_ticks_ = 0;
+  std::string error_;
+};
+
+}  // namespace redraft::proxy

@@ -1,0 +1,103 @@
+#include "server/proxy/socket_host.h"
+
+#include <netinet/in.h>
+
+#include "resp/number.h"
+#include "server/net/clock.h"
+#include "server/net/connector.h"
+#include "server/net/entropy.h"
+#include "server/net/listener.h"
+#include "server/net/process_view.h"
+#include "server/net/say.h"
+#include "server/node_link/node_link.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::uint32_t kNodeKeepalive_s = 30;
+constexpr std::uint64_t kLookupEvery_ms = 1000;
+
+struct SocketAttempt final : Host::Attempt {
+  SocketAttempt(uv_loop_t* loop, net::Connector::Done done) : connector(loop, std::move(done)) {}
+
+  net::Connector connector;
+};
+
+sockaddr_storage with_port(sockaddr_storage address, std::uint16_t port) {
+  if (address.ss_family == AF_INET) reinterpret_cast<sockaddr_in&>(address).sin_port = htons(port);
+  if (address.ss_family == AF_INET6) reinterpret_cast<sockaddr_in6&>(address).sin6_port = htons(port);
+  return address;
+}
+
+}  // namespace
+
+Host::Settings SocketHost::settings() const {
+  const net::ConnectionSettings all = settings_.get();
+  return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes, all.election_timeout_ms};
+}
+
+std::uint64_t SocketHost::wall_ms() const {
+  return net::read_clocks().wall_ms;
+}
+
+std::uint64_t SocketHost::random_number() {
+  return net::random_seed();
+}
+
+bool SocketHost::has_room_for(std::size_t bytes) const {
+  return net::read_process_view().has_room_for_buffer(bytes);
+}
+
+void SocketHost::warn(const std::string& line) {
+  say::warning("{}", line);
+}
+
+std::unique_ptr<multiplex::Socket> SocketHost::connect_to_own_node() {
+  UniqueFd fd = node_link::connect_to_node(node_);
+  return fd.valid() ? make_socket(std::move(fd), nullptr) : nullptr;
+}
+
+std::unique_ptr<Host::Attempt> SocketHost::connect(const std::string& address, Connected connected) {
+  const std::size_t colon = address.rfind(':');
+  const std::string host = address.substr(0, colon);
+  const auto port = static_cast<std::uint16_t>(resp::parse_int64(address.substr(colon + 1)).value_or(0));
+  net::Addresses addresses = addresses_of(host, port);
+  auto attempt = std::make_unique<SocketAttempt>(
+      loop_, [this, host, connected = std::move(connected)](int status, net::UniqueStream socket) {
+        connected(status == 0 ? adopt(std::move(socket), host) : nullptr);
+      });
+  if (addresses.empty() || attempt->connector.start(std::move(addresses)) != 0) return nullptr;
+  return attempt;
+}
+
+// No attempt waits for a name server. The address at which this node reaches the host as a peer comes first, and then
+// those of the last lookup. A new lookup runs meanwhile, for later attempts.
+net::Addresses SocketHost::addresses_of(const std::string& host, std::uint16_t port) {
+  if (const auto numeric = net::numeric_address(host, port)) return {*numeric};
+  Name& name = names_[{host, port}];
+  if (!name.lookup && now_ms() >= name.next_lookup_ms) {
+    name.next_lookup_ms = now_ms() + kLookupEvery_ms;
+    name.lookup.emplace(loop_, host, port, [&name](net::Addresses found, const std::string&) {
+      if (!found.empty()) name.found = std::move(found);
+      name.lookup.reset();
+    });
+  }
+  net::Addresses addresses = name.found;
+  const std::shared_ptr<const net::HostAddresses> peers = settings_.get().peer_addresses;
+  if (const auto peer = peers->find(host); peer != peers->end()) {
+    addresses.insert(addresses.begin(), with_port(peer->second, port));
+  }
+  return addresses;
+}
+
+std::unique_ptr<multiplex::Socket> SocketHost::adopt(net::UniqueStream socket, const std::string& host) {
+  UniqueFd fd = net::take_descriptor(std::move(socket));
+  if (!fd.valid()) return nullptr;
+  net::tune_tcp(fd.get(), kNodeKeepalive_s);
+  const net::ConnectionSettings settings = settings_.get();
+  if (!settings.leaders_by_tls) return make_socket(std::move(fd), nullptr);
+  net::tls::UniqueSsl ssl = settings.tls->connect(host);
+  return ssl == nullptr ? nullptr : make_socket(std::move(fd), std::make_unique<net::tls::Codec>(std::move(ssl)));
+}
+
+}  // namespace redraft::proxy

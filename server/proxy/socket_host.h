@@ -1,0 +1,56 @@
+#pragma once
+
+#include <uv.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "server/net/name_lookup.h"
+#include "server/net/polled_socket.h"
+#include "server/net/shared_settings.h"
+#include "server/proxy/host.h"
+
+namespace redraft::proxy {
+
+// The Host of a proxy that runs on a libuv loop.
+class SocketHost final : public Host {
+ public:
+  // `node` is the name of the node's socket for its proxy (net::Listener::own_threads).
+  SocketHost(uv_loop_t* loop, const net::SharedSettings& settings, std::string node)
+      : loop_(loop), settings_(settings), node_(std::move(node)) {}
+
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> make_socket(UniqueFd fd, std::unique_ptr<net::tls::Codec> codec) {
+    return std::make_unique<net::PolledSocket>(sockets_, loop_, std::move(fd), std::move(codec));
+  }
+
+  [[nodiscard]] Settings settings() const override;
+  [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }
+  [[nodiscard]] std::uint64_t wall_ms() const override;
+  [[nodiscard]] std::uint64_t random_number() override;
+  [[nodiscard]] bool has_room_for(std::size_t bytes) const override;
+  void warn(const std::string& line) override;
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override;
+  [[nodiscard]] std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) override;
+
+ private:
+  struct Name {
+    net::Addresses found;  // by the last lookup that has succeeded
+    std::optional<net::NameLookup> lookup;
+    std::uint64_t next_lookup_ms = 0;
+  };
+
+  [[nodiscard]] net::Addresses addresses_of(const std::string& host, std::uint16_t port);
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> adopt(net::UniqueStream socket, const std::string& host);
+
+  uv_loop_t* loop_;
+  const net::SharedSettings& settings_;
+  const std::string node_;
+  net::SocketGroup sockets_;
+  std::map<std::pair<std::string, std::uint16_t>, Name> names_;
+};
+
+}  // namespace redraft::proxy
