@@ -26,6 +26,9 @@ class SyncGate:
     def hold(self):
         self.map[0:4] = struct.pack("=I", 1)
 
+    def slow_down(self, milliseconds):
+        self.map[0:4] = struct.pack("=I", milliseconds)
+
     def release(self):
         self.map[0:4] = struct.pack("=I", 0)
 

@@ -10,3 +10,8 @@ set_target_properties(sync_gate PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINA
 # Preloaded into a server: stalls its event loop (stalls/stall.c says how).
 add_library(stall SHARED stalls/stall.c)
 set_target_properties(stall PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
+# Preloaded into a server: makes its lookups of host names fail (proxy/failing_lookups.c says how).
+add_library(failing_lookups SHARED proxy/failing_lookups.c)
+target_link_libraries(failing_lookups PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(failing_lookups PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

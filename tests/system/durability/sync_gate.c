@@ -1,7 +1,8 @@
 /* Preloaded into a server (LD_PRELOAD): counts its fsync and fdatasync calls and can hold them.
  *
- * SYNC_GATE names a file of 16 bytes that the test maps too: u32 hold (1: calls wait before they reach the disk),
- * u32 waiting (calls waiting now), u64 count (calls that have returned). sync_gate.py is the other side.
+ * SYNC_GATE names a file of 16 bytes that the test maps too: u32 hold (1: calls wait before they reach the disk;
+ * more: they wait for that many milliseconds), u32 waiting (calls waiting now), u64 count (calls that have returned).
+ * sync_gate.py is the other side.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -42,7 +43,11 @@ __attribute__((constructor)) static void open_gate(void) {
 static int pass(int (*real)(int), int file) {
   const struct timespec millisecond = {0, 1000000};
   atomic_fetch_add(&gate->waiting, 1);
-  while (atomic_load(&gate->hold) != 0) {
+  const uint32_t delay_ms = atomic_load(&gate->hold);
+  if (delay_ms > 1) {
+    usleep(delay_ms * 1000);
+  }
+  while (atomic_load(&gate->hold) == 1) {
     nanosleep(&millisecond, NULL);
   }
   atomic_fetch_sub(&gate->waiting, 1);
