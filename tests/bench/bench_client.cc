@@ -1,13 +1,15 @@
 // Closed-loop load for bench/compare: `connections` sockets, each with `pipeline` commands in flight.
-//   bench_client PORT set|get|mixed|load|fill|expire CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]
+//   bench_client PORT set|get|mixed|load|fill|expire CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES [RATE]]
 // mixed alternates SET and GET inside every pipeline; load writes each key of the keyspace once, in order. Keys have 16
 // bytes. Prints one line: requests per second, p50 ms, p99 ms of a pipeline's round trip. An error reply ends it
 // with 1. fill is load with one constant value. expire gives each key a TTL of 1 ms, in order. After SIGTERM it sends
-// no more, and prints its line.
+// no more, and prints its line. With RATE, that many pipelines are due per second whatever the replies take. The
+// latency then counts from the time when a pipeline was due, and p99.9 is printed too.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -156,25 +158,8 @@ int connect_to(int port) {
   return socket;
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
-  if (argc < 7) {
-    fail("usage: bench_client PORT MODE CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES]");
-  }
-  Plan plan{argv[2], std::atoi(argv[4]), std::strtoull(argv[5], nullptr, 10), std::strtoull(argv[6], nullptr, 10),
-            std::string(static_cast<std::size_t>(argc > 7 ? std::atoi(argv[7]) : 100), 'x')};
-  std::signal(SIGTERM, [](int) { stopping = 1; });
-  std::vector<Connection> connections(static_cast<std::size_t>(std::atoi(argv[3])));
-  const int poll = epoll_create1(0);
-  for (std::size_t i = 0; i < connections.size(); ++i) {
-    connections[i].socket = connect_to(std::atoi(argv[1]));
-    epoll_event event{};
-    event.events = EPOLLIN;
-    event.data.u64 = i;
-    epoll_ctl(poll, EPOLL_CTL_ADD, connections[i].socket, &event);
-  }
-  const Clock::time_point start = Clock::now();
+// Both loads return the latencies in milliseconds. `poll` reports each connection by its position.
+std::vector<double> run_closed_loop(Plan& plan, std::vector<Connection>& connections, int poll) {
   std::vector<double> latencies_ms;
   int busy = 0;
   for (Connection& connection : connections) {
@@ -195,12 +180,66 @@ int main(int argc, char** argv) {
       }
     }
   }
+  return latencies_ms;
+}
+
+std::vector<double> run_at_rate(Plan& plan, std::vector<Connection>& connections, int poll, int rate) {
+  const std::chrono::nanoseconds interval(1'000'000'000 / rate);
+  const int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+  const itimerspec period{{0, interval.count()}, {0, interval.count()}};
+  epoll_event event{.events = EPOLLIN, .data = {.u64 = connections.size()}};
+  epoll_ctl(poll, EPOLL_CTL_ADD, timer, &event);
+  Clock::time_point due = Clock::now() + interval;
+  timerfd_settime(timer, 0, &period, nullptr);
+  std::vector<Connection*> idle;
+  for (Connection& connection : connections) idle.push_back(&connection);
+  std::vector<double> latencies_ms;
+  while ((stopping == 0 && plan.sent < plan.requests) || idle.size() < connections.size()) {
+    if (epoll_wait(poll, &event, 1, -1) != 1) continue;
+    if (std::uint64_t expiries = 0; event.data.u64 == connections.size()) {
+      if (read(timer, &expiries, sizeof expiries) < 0) fail("cannot read the timer");
+    } else if (Connection& connection = connections[event.data.u64]; connection.receive()) {
+      latencies_ms.push_back(std::chrono::duration<double, std::milli>(Clock::now() - connection.sent_at).count());
+      idle.push_back(&connection);
+    }
+    for (; !idle.empty() && due <= Clock::now() && idle.back()->send_batch(plan); due += interval) {
+      idle.back()->sent_at = due;
+      idle.pop_back();
+    }
+  }
+  return latencies_ms;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc < 7) {
+    fail("usage: bench_client PORT MODE CONNECTIONS PIPELINE REQUESTS KEYSPACE [VALUE_BYTES [RATE]]");
+  }
+  Plan plan{argv[2], std::atoi(argv[4]), std::strtoull(argv[5], nullptr, 10), std::strtoull(argv[6], nullptr, 10),
+            std::string(static_cast<std::size_t>(argc > 7 ? std::atoi(argv[7]) : 100), 'x')};
+  std::signal(SIGTERM, [](int) { stopping = 1; });
+  std::vector<Connection> connections(static_cast<std::size_t>(std::atoi(argv[3])));
+  const int poll = epoll_create1(0);
+  for (std::size_t i = 0; i < connections.size(); ++i) {
+    connections[i].socket = connect_to(std::atoi(argv[1]));
+    epoll_event event{};
+    event.events = EPOLLIN;
+    event.data.u64 = i;
+    epoll_ctl(poll, EPOLL_CTL_ADD, connections[i].socket, &event);
+  }
+  const Clock::time_point start = Clock::now();
+  const int rate = argc > 8 ? std::atoi(argv[8]) : 0;
+  std::vector<double> latencies_ms =
+      rate > 0 ? run_at_rate(plan, connections, poll, rate) : run_closed_loop(plan, connections, poll);
   const double seconds = std::chrono::duration<double>(Clock::now() - start).count();
   if (latencies_ms.empty()) fail("no request was sent");
   std::sort(latencies_ms.begin(), latencies_ms.end());
   const auto at = [&](double part) {
     return latencies_ms[static_cast<std::size_t>(part * static_cast<double>(latencies_ms.size() - 1))];
   };
-  std::printf("%.0f %.3f %.3f\n", static_cast<double>(plan.sent) / seconds, at(0.5), at(0.99));
+  std::printf("%.0f %.3f %.3f", static_cast<double>(plan.sent) / seconds, at(0.5), at(0.99));
+  if (rate > 0) std::printf(" %.3f", at(0.999));
+  std::printf("\n");
   return 0;
 }

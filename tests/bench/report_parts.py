@@ -1,6 +1,6 @@
 """The parts of `report`. Each runs benchmarks of this folder, and returns Markdown by the name of its block in a page.
 
-The loads are sized so that all parts together take about six minutes on two cores.
+The loads are sized so that all parts together take about nine minutes on two cores.
 """
 
 import os
@@ -17,7 +17,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 import costs
-from cluster import SERVER, Growing, Proxied
+from cluster import SERVER, Growing
 
 Blocks = dict[str, str]
 REDRAFT, REDIS = "redraft x3", "redis always"
@@ -120,17 +120,8 @@ def throughput(effort: Effort) -> Blocks:
     results = paired_rounds(compare, list(cells.values()), effort, 7, 10)
     figures = {name: against_redis(compare, result) for name, result in results.items()}
     rows = [(title, *cells[name][3:5], *figures[name], *leader_cpu(results[name])) for name, title in CELLS.items()]
-    sets, piped_sets, gets, piped_gets = (figures[f"{mode} c=50 P={pipeline}"][1]
-                                          for mode in ("SET", "GET") for pipeline in (1, 16))
-    facts = describe_setup()
-    return {
-        "throughput": table(("Command", "Clients", "Pipeline", "Per second", "Relative to Redis", "Range",
-                             "Leader's CPU time", "Relative to Redis"), rows),
-        "throughput summary": paragraph(
-            f"With 50 clients, three nodes that share {facts['Cores']} cores reach {sets} times the SET rate and "
-            f"{gets} times the GET rate of one {facts['Compared with']} with `appendfsync always`. With pipelines of "
-            f"16, the ratios are {piped_sets} and {piped_gets}."),
-    }
+    return {"throughput": table(("Command", "Clients", "Pipeline", "Per second", "Relative to Redis", "Range",
+                                 "Leader's CPU time", "Relative to Redis"), rows)}
 
 
 def types_of_data(effort: Effort) -> Blocks:
@@ -141,20 +132,31 @@ def types_of_data(effort: Effort) -> Blocks:
 
 
 def proxy(effort: Effort) -> Blocks:
-    compare, rows = benchmark("compare"), []
-    with Proxied(3, short_timeout=True) as cluster:
-        leader = cluster.wait_leader()
-        compare.load(leader, effort.size(compare.KEYS))
+    results = list(benchmark("proxy").rates(effort.rounds(7), 50 if effort.smoke else 1))
+    rows = [(one.title, one.pipeline, rounded(one.per_second),
+             *(f"{value:.2f}" for value in (one.to_main_port, one.to_redis, one.cpu_to_redis))) for one in results]
+    facts = describe_setup()
+    summary = table(("Rate relative to Redis", "Proxy port of a follower", "Main port of the leader"),
+                    [(one.title + (f" in pipelines of {one.pipeline}" if one.pipeline > 1 else ""),
+                      f"{one.to_redis:.2f}", f"{one.main_port_to_redis:.2f}") for one in results[:4]])
+    return {"proxy": table(("Command", "Pipeline", "Per second", "Relative to the main port", "Relative to Redis",
+                            "Leader's CPU time relative to Redis"), rows),
+            "throughput summary": paragraph(
+                f"Three nodes and 50 clients share {facts['Cores']} cores here, and are compared with one "
+                f"{facts['Compared with']} with `appendfsync always`.") + "\n\n" + summary}
 
-        def ratio(mode: str, pipeline: int, requests: int) -> float:
-            proxied, direct = (compare.run_tool(port, "redis-benchmark", mode, 50, pipeline, effort.size(requests))[0]
-                               for port in (leader.proxy_port, leader.port))
-            return float(proxied / direct)
 
-        for mode in ("set", "get"):
-            rows.append((mode.upper(), *(f"{median(ratio(mode, *load) for _ in range(effort.rounds(3))):.2f}"
-                                         for load in ((1, 20_000), (16, 160_000)))))
-    return {"proxy": table(("Command", "No pipeline", "Pipelines of 16"), rows)}
+def queues(effort: Effort) -> Blocks:
+    rows = [(library, rounded(ours), rounded(theirs), f"{share:.2f}")
+            for library, ours, theirs, share in benchmark("proxy").queues(effort.rounds(3), effort.size(5_000))]
+    return {"queues": table(("Library", "Jobs per second", "With Redis", "Ratio"), rows)}
+
+
+def latency(effort: Effort) -> Blocks:
+    results = benchmark("proxy").latency(0.2 if effort.smoke else 8, effort.size(500_000))
+    rows = [(name.capitalize(), "yes" if with_snapshots else "no", *(f"{rounded(ms)} ms" for ms in times))
+            for name, with_snapshots, times in results]
+    return {"latency": table(("Server", "Snapshots", "Median", "p99", "p99.9"), rows)}
 
 
 def tls(effort: Effort) -> Blocks:
@@ -176,7 +178,9 @@ def failover(effort: Effort) -> Blocks:
     kills = script.kill(effort.rounds(10))
     [transfers] = script.hand_over(effort.rounds(5)).values()
     times = {**kills, "SIGTERM to the leader": transfers, **script.silent(effort.rounds(7)),
-             **script.partition(effort.rounds(5))}
+             **script.partition(effort.rounds(5)),
+             "kill -9, for 50 busy clients among 5,000 at a follower's TLS proxy port": [
+                 seconds * 1000 for seconds in benchmark("proxy").crash(effort.rounds(7), effort.size(5_000))]}
     rows = [(name, len(values), f"{rounded(median(values))} ms", f"{rounded(max(values))} ms")
             for name, values in times.items()]
     return {"failover": table(("Failure", "Rounds", "Median", "Maximum"), rows),
@@ -258,5 +262,5 @@ def documents(effort: Effort) -> Blocks:
 
 
 PARTS: dict[str, Callable[[Effort], Blocks]] = {part.__name__: part for part in (
-    setup, throughput, types_of_data, proxy, tls, instructions, failover, memory, large_data, distance, shard_costs,
-    shard_operations, documents)}
+    setup, throughput, types_of_data, proxy, queues, latency, tls, instructions, failover, memory, large_data,
+    distance, shard_costs, shard_operations, documents)}
