@@ -15,7 +15,7 @@ from released.test_released import unpack_server
 from resp import Closed, Connection
 from sessions.clients import CHANNEL, DEPTHS, SEED, USER, Clients
 from sessions.failures import (KILL, PARTITION, PAUSE, CuttableProxied, fail_leader, leader_of, other_leader, raft_info,
-                               wait_until_whole)
+                               transfer, wait_until_whole)
 from shards.routing import Movable
 from shards.sharded import ask
 from tls.certificates import Authority, SecureConnection
@@ -98,6 +98,29 @@ class Generated(unittest.TestCase):
                     cluster.move(key, (cluster.position_of(key) + self.rng.randint(1, 2)) % 3)
                 self.survive(clients, cluster, group, home, fault)
                 cluster.wait_agreed()
+
+    def test_old_and_new_proxies_serve_during_an_upgrade_from_the_release_without_links(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
+        cluster, ports = Cluster(server=unpack_server("80f68a09", directory), short_timeout=True), free_ports(3)
+        for node, port in zip(cluster.nodes, ports):
+            node.command += ["--proxy-port", str(port)]
+        nodes = self.enterContext(cluster).nodes
+        for node in nodes:
+            ask(leader_of(nodes), "FLUSHALL")
+            others = itertools.cycle(port for other, port in zip(nodes, ports) if other is not node
+                                     for _ in ("connection", "feeder"))
+            with Clients(lambda: Connection(next(others)), loses_watches=True) as clients:
+                transfer(nodes, node)
+                clients.resume()
+                self.assertEqual(node.stop(), 0)
+                node.command[0] = str(SERVER)
+                node.start()
+                wait_until_whole(nodes)
+                for leader in nodes:
+                    clients.resume()
+                    transfer(nodes, leader)
+                    clients.advance()
+        cluster.wait_equal()
 
     def test_connections_from_a_rolling_upgrade(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
