@@ -129,8 +129,10 @@ void ProxySockets::transfer(std::uint64_t id) {
   const bool is_cut = !ignores_cuts && (network_.is_cut(own_.id(), node.id()) || network_.is_cut(node.id(), own_.id()));
   const bool is_held = is_cut || schedule_.now_us() < wire.stalled_until_us;
   if (wire.handle == nullptr && (wire.number == 0 || !is_held)) {
-    if (!wire.outgoing.empty()) node.client_sends(wire.number, std::move(wire.outgoing));
-    // The node reads the bytes before it sees the end.
+    if (!wire.outgoing.empty()) {
+      node.client_sends(wire.number, std::exchange(wire.outgoing, {}));
+      return transfer_later(id, random_.below(kRetransmitAfter_us / 10));
+    }
     if (wire.number != 0) node.client_closes(wire.number);
     wires_.erase(id);
     return;
