@@ -69,7 +69,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
-  std::string mismatch_;  // the error for clients while an unexpected node answers at the leader's address
+  std::string mismatch_;             // the error for clients while an unexpected node answers at the leader's address
 };
 
 }  // namespace redraft::proxy

@@ -24,8 +24,8 @@ class ProxyPort {
     std::string unix_socket;  // a path; empty for no unix socket
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
-    Sign sign;                   // proves to a leader that this proxy belongs to a node
-    std::string node;            // the socket name that net::Server::listen_to_proxy returned
+    Sign sign;         // proves to a leader that this proxy belongs to a node
+    std::string node;  // the socket name that net::Server::listen_to_proxy returned
   };
   // Opens the port and starts its thread. Error messages are written for the operator. `settings` must outlive the
   // port.

@@ -166,7 +166,7 @@ class Client final : private multiplex::ByteStream::Owner {
 
   ClientOwner& clients_;
   UniqueStream socket_;
-  std::unique_ptr<io::Socket> io_socket_;  // set while an I/O thread reads and writes `socket_`
+  std::unique_ptr<io::Socket> io_socket_;          // set while an I/O thread reads and writes `socket_`
   std::unique_ptr<multiplex::ByteStream> stream_;  // set instead of `socket_` for a client on a link
   replica::Session& session_;
   std::uint64_t number_;  // position in the order of connections, never reused

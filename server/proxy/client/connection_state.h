@@ -49,7 +49,7 @@ class ConnectionState {
     // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
     std::optional<std::uint64_t> gap_ms;
     std::optional<std::uint64_t> bytes_received = {};  // from the last leader, if the stream to it was lost
-    std::string after_login = {};  // a request that must precede the rest of the state
+    std::string after_login = {};                      // a request that must precede the rest of the state
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the

@@ -237,9 +237,9 @@ class ProxiedConnection {
 
     resp::RequestParser parser = resp::RequestParser::without_limits();
     std::string output;
-    std::deque<Step> steps;      // sent and unanswered requests that restore the connection's state
-    std::size_t ahead = 0;       // bytes of the next, incomplete request that have already been sent
-    bool held_back = false;      // the session keeps the next complete request from being sent
+    std::deque<Step> steps;  // sent and unanswered requests that restore the connection's state
+    std::size_t ahead = 0;   // bytes of the next, incomplete request that have already been sent
+    bool held_back = false;  // the session keeps the next complete request from being sent
 
     // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
     // to a later request proves that they have all arrived.
@@ -311,7 +311,7 @@ class ProxiedConnection {
   Stream stream_;
   std::uint64_t last_input_ms_ = 0;
   std::string leader_;
-  bool has_refused_ = false;                   // `give_up` has answered a request since the last accepted handshake
+  bool has_refused_ = false;  // `give_up` has answered a request since the last accepted handshake
   std::optional<Gap> gap_;
 
   // The requests.

@@ -101,9 +101,8 @@ void Info::clients() {
   const ClientCounts& counts = view_.clients;
   section("Clients");
   number("connected_clients", counts.connected);
-  number("cluster_connections", static_cast<std::uint64_t>(std::ranges::count_if(
-                                    view_.members, [](const MemberView& m) { return !m.self && m.link_up; })) *
-                                    2);
+  const auto peers = std::ranges::count_if(view_.members, [](const MemberView& m) { return !m.self && m.link_up; });
+  number("cluster_connections", static_cast<std::uint64_t>(peers) * 2);
   number("maxclients", context_.actions.settings().values().maxclients);
   number("proxied_clients", counts.proxied);
   number("client_recent_max_input_buffer", counts.largest_input);
