@@ -1,6 +1,8 @@
 # Sidekiq behind Sentinel: what its processes and the producer (sidekiq_app.rb) have in common.
 require 'sidekiq'
 
+Redis.silence_deprecations = true if Redis.respond_to?(:silence_deprecations=)
+
 PORTS = ENV.fetch('REDRAFT_PORTS').split(',').map(&:to_i)
 JOBS = ENV.fetch('JOBS', '100').to_i
 PLAIN = ENV.key?('PLAIN_CLIENTS') # the only port is a proxy port

@@ -1,6 +1,6 @@
 """The parts of `report`. Each runs benchmarks of this folder, and returns Markdown by the name of its block in a page.
 
-The loads are sized so that all parts together take about nine minutes on two cores.
+The loads are sized so that all parts together take about a quarter of an hour on two cores.
 """
 
 import os
