@@ -46,6 +46,7 @@ NOT_RUN = {
     },
     "errors.md": {"redraft-admin recover": "names a command"},
     "info.md": {"raft_node1:": "sample output"},
+    "proxy-protocol.md": {"client ──┐": "a drawing"},
     "install.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports; packages/test_debian.py installs the package",
         "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
