@@ -13,6 +13,8 @@ namespace {
 constexpr std::uint32_t kSlowElectionTimeouts = 8;
 // The two slots of the vote file, the log record, and a write that was in progress.
 constexpr std::uint32_t kSyncsPerVote = 4;
+// One tick makes up for the tick that has passed, and two are for the votes that other nodes have yet to write.
+constexpr std::uint32_t kDelayPerVoteTick = 3;
 
 }  // namespace
 
@@ -23,13 +25,13 @@ void Raft::reset_election_timer(std::uint32_t spread_ticks) {
   if (disk_full_ || is_drained(config_.id)) election_timeout_ += 2 * config_.election_timeout_ticks;
 }
 
-// An election takes two votes in a row to disk. While this node's vote is being written its timeout moves away, and
-// ends up longer by twice that time, because the other disks are probably as slow.
+// An election writes two votes in a row: the candidate's, and then the voters'. While this node's vote is being written
+// its timeout grows, because the other disks are probably as slow.
 void Raft::wait_for_slow_disks() {
   const bool vote_is_pending =
       leader_.value == 0 && hard_state_.voted_for.value != 0 && durable_hard_state_ != hard_state_;
-  if (vote_is_pending && election_timeout_ < kSlowElectionTimeouts * config_.election_timeout_ticks)
-    election_timeout_ += 3;
+  const bool may_grow = election_timeout_ < kSlowElectionTimeouts * config_.election_timeout_ticks;
+  if (vote_is_pending && may_grow) election_timeout_ += kDelayPerVoteTick;
 }
 
 // The only voter has promised nothing to anybody else: a leader whose own vote is about to go has no lease.
