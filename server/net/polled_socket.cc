@@ -175,7 +175,8 @@ void PolledSocket::finish() {
   flush(std::move(lock));
 }
 
-// A link learns of a failed write by reading, so that it first gets the replies that have already arrived.
+// The owner learns of a failed write by reading, so that it first gets the requests or replies that have already
+// arrived. The shutdown makes sure that the input ends after those.
 void PolledSocket::flush(std::unique_lock<std::mutex> lock) {
   send_pending();
   unsent_ = pending().size() - sent_;
@@ -186,7 +187,7 @@ void PolledSocket::flush(std::unique_lock<std::mutex> lock) {
     sending_ = Sending::kFinished;
     ::shutdown(fd_.get(), SHUT_WR);
   }
-  if (failed && !has_heartbeats_) owner().on_end(multiplex::End::kClosed);
+  if (failed) ::shutdown(fd_.get(), SHUT_RDWR);
 }
 
 void PolledSocket::send_pending() {
