@@ -163,7 +163,10 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();
-  server.watch_proxy([proxy] { return proxy->error(); });
+  server.use_proxy(
+      {.error = [proxy] { return proxy->error(); },
+       .set_mode = [proxy, &settings](auto mode) { proxy->set_mode(mode, settings.values().shutdown_grace_ms()); },
+       .clients_are_leaving = [proxy] { return proxy->clients_are_leaving(); }});
   if (has_main_port) server.pass_clients_to([proxy](auto client) { proxy->take(std::move(client)); });
   return opened;
 }

@@ -61,6 +61,8 @@ class Socket : public ByteStream {
   // Makes the socket send kHeartbeat at each interval, however busy its owner's thread is. Every `write` must then end
   // at the end of a frame, and reading must never pause.
   virtual void start_heartbeats() = 0;
+  // Keeps the socket from being reset when it is destroyed, even if the other side is still sending.
+  virtual void linger() {}
   // Delivers the available input from outside the event loop.
   virtual void read_now() {}
   [[nodiscard]] virtual bool in_handshake() const { return false; }

@@ -75,9 +75,12 @@ PolledSocket::PolledSocket(SocketGroup& group, uv_loop_t* loop, UniqueFd fd, std
 // Send close_notify, because TLS clients treat an unannounced close as a truncation attack.
 PolledSocket::~PolledSocket() {
   if (has_heartbeats_) group_.stop_heartbeats(*this);
-  if (codec_ == nullptr || unsent_ > 0 || sending_ != Sending::kOpen) return;
-  codec_->end();
-  send_pending();
+  if (codec_ != nullptr && unsent_ == 0 && sending_ == Sending::kOpen) {
+    codec_->end();
+    send_pending();
+  }
+  poll_.reset();
+  if (lingers_) group_.lingering.add(std::move(fd_));
 }
 
 std::string PolledSocket::tls_error() const {

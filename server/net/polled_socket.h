@@ -16,14 +16,15 @@
 #include "base/unique_fd.h"
 #include "server/multiplex/byte_stream.h"
 #include "server/net/handle.h"
+#include "server/net/lingering_sockets.h"
 #include "server/net/tls/codec.h"
 
 namespace redraft::net {
 
 class PolledSocket;
 
-// What the PolledSockets of one event loop share: the buffers for reading, and the thread that sends heartbeats. It
-// must outlive them.
+// What the PolledSockets of one event loop share: the buffers for reading, the thread that sends heartbeats, and the
+// sockets that are being closed. It must outlive them.
 class SocketGroup {
  public:
   // `wake` is called before a socket handles an event. It must not destroy a socket.
@@ -31,6 +32,8 @@ class SocketGroup {
   ~SocketGroup();
   SocketGroup(const SocketGroup&) = delete;
   SocketGroup& operator=(const SocketGroup&) = delete;
+
+  LingeringSockets lingering;  // the group's owner advances them
 
  private:
   friend class PolledSocket;
@@ -68,6 +71,7 @@ class PolledSocket final : public multiplex::Socket {
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
   void finish() override;
   void start_heartbeats() override;
+  void linger() override { lingers_ = true; }
   void read_now() override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
   [[nodiscard]] std::string tls_error() const override;
@@ -94,6 +98,7 @@ class PolledSocket final : public multiplex::Socket {
   bool reading_ = false;
   bool in_handshake_ = false;
   bool has_heartbeats_ = false;
+  bool lingers_ = false;
   Sending sending_ = Sending::kOpen;
   std::size_t unsent_ = 0;  // as the event loop has last seen it
 

@@ -41,9 +41,6 @@ constexpr std::chrono::microseconds kLeadersSyncMax{500};
 constexpr std::uint32_t kOwnSyncsInARowMax = 2;
 constexpr std::uint64_t kSecond_us = 1'000'000;
 constexpr std::uint64_t kStopBound_us = 1'000'000;
-// A node that has handed leadership over still answers requests that were on their way to it: closed unread, they would
-// leave their clients in doubt.
-constexpr std::uint64_t kFarewell_us = 50'000;
 
 std::uint64_t number(const replica::Settings& settings, std::string_view directive) {
   return std::stoull(*settings.find(directive));
@@ -170,7 +167,6 @@ void Server::signalled(int signal_number) {
     if (archive() != nullptr) archive()->skip_last_pass();
     stop(static_cast<int>(ExitStatus::kClean));
     stop_deadline_us_ = now_.monotonic_us;
-    farewell_us_ = 0;
     return;
   }
   terminating_ = true;
@@ -190,9 +186,7 @@ void Server::stop(int exit_status) {
   if (stopping_) return;
   stopping_ = exit_status;
   stop_deadline_us_ = now_.monotonic_us + kStopBound_us;
-  if (exit_status != static_cast<int>(ExitStatus::kClean)) return;
-  farewell_us_ = now_.monotonic_us + kFarewell_us;
-  tell_service_manager("STOPPING=1\n");
+  if (exit_status == static_cast<int>(ExitStatus::kClean)) tell_service_manager("STOPPING=1\n");
 }
 
 // ---- Turns
@@ -408,16 +402,14 @@ void Server::end_turn() {
       self->peers_ready();
     });
   }
-  const auto left_in_peace = [&] { return now_.monotonic_us >= farewell_us_ && clients_.all_written(); };
-  finished_ = stopping_ && (now_.monotonic_us >= stop_deadline_us_ || left_in_peace());
+  finished_ = stopping_ && (now_.monotonic_us >= stop_deadline_us_ || clients_.all_written());
   timer_.arm(next_deadline_us());
   in_turn_ = false;
 }
 
 std::uint64_t Server::next_deadline_us() const {
   const std::uint64_t deadline = std::min({wake_us_, next_second_us_, peers_.deadline_us()});
-  if (!stopping_) return deadline;
-  return std::min(deadline, now_.monotonic_us < farewell_us_ ? farewell_us_ : stop_deadline_us_);
+  return stopping_ ? std::min(deadline, stop_deadline_us_) : deadline;
 }
 
 void Server::pump() {
@@ -515,7 +507,7 @@ replica::local::ProcessView Server::process() const {
   if (settings_.loopback_only() || settings_.given("http-bind")) {
     view.public_http_port = static_cast<std::uint16_t>(std::stoul(*settings_.find("http-port")));
   }
-  if (proxy_error_) view.proxy_error = proxy_error_();
+  if (proxy_) view.proxy_error = proxy_->error();
   return view;
 }
 

@@ -66,8 +66,13 @@ class Server final : public replica::Host, private ClientSink {
   [[nodiscard]] Result<std::string> listen_to_own_threads() { return ports_.listen_to_own_threads(); }
   [[nodiscard]] Result<std::string> listen_to_proxy() { return ports_.listen_to_proxy(); }
   [[nodiscard]] const SharedSettings& shared_settings() const { return ports_.shared_settings(); }
-  // INFO shows the result of `error`: why the proxy cannot serve new clients, or an empty string.
-  void watch_proxy(std::function<std::string()> error) { proxy_error_ = std::move(error); }
+  // The calls to this process's proxy port, which has a thread of its own.
+  struct OwnProxy {
+    std::function<std::string()> error;  // why it cannot serve new clients, or an empty string
+    std::function<void(replica::ProxyMode)> set_mode;
+    std::function<bool()> clients_are_leaving;
+  };
+  void use_proxy(OwnProxy proxy) { proxy_ = std::move(proxy); }
   void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
   // Before `run`. Without a link, REPLICAOF has no effect.
   void use_source_link(std::unique_ptr<SourceLink> link) { replica_of_.use_link(std::move(link)); }
@@ -86,6 +91,10 @@ class Server final : public replica::Host, private ClientSink {
   void close_client(replica::Session& session) override { clients_.close_client(session); }
   void pause_reading(replica::Session& session) override { clients_.pause_reading(session); }
   void resume_reading(replica::Session& session) override { clients_.resume_reading(session); }
+  void set_proxy_mode(replica::ProxyMode mode) override {
+    if (proxy_) proxy_->set_mode(mode);
+  }
+  bool clients_are_leaving() const override { return clients_.any_lingers() || (proxy_ && proxy_->clients_are_leaving()); }
   void set_peers(std::span<const replica::PeerAddress> peers) override;
   bool send(replica::LinkId link, replica::Frame frame) override { return peers_.send(link, std::move(frame)); }
   std::size_t unsent_bytes(replica::LinkId link) const override { return peers_.unsent_bytes(link); }
@@ -189,7 +198,7 @@ class Server final : public replica::Host, private ClientSink {
   LoopRelay relay_;
   Clients clients_;
   tls::Certificates certificates_;
-  std::function<std::string()> proxy_error_;
+  std::optional<OwnProxy> proxy_;
   TlsHandshakes handshakes_;
   Ports ports_{main_loop_.get(), settings_, certificates_, clients_, handshakes_, peers_};
   BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};
@@ -223,7 +232,6 @@ class Server final : public replica::Host, private ClientSink {
 
   std::optional<int> stopping_;         // exit status
   std::uint64_t stop_deadline_us_ = 0;  // output that is not written by then is lost
-  std::uint64_t farewell_us_ = 0;       // until then, requests are still answered
   bool terminating_ = false;
   bool finished_ = false;
 

@@ -1,5 +1,6 @@
 #include "server/proxy/proxy.h"
 
+#include <algorithm>
 #include <vector>
 
 namespace redraft::proxy {
@@ -13,6 +14,15 @@ constexpr std::uint32_t kFailingTicksMax = 5;
 ProxyClient& Proxy::add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin) {
   auto client = std::make_unique<ProxyClient>(++last_number_, std::move(socket), std::move(origin), upstream_);
   return *clients_.emplace(last_number_, std::move(client)).first->second;
+}
+
+void Proxy::dismiss_clients(std::uint64_t grace_ms, bool spares_main_port) {
+  upstream_.dismissal = {upstream_.host.now_ms() + grace_ms, spares_main_port};
+  advance_clients();
+}
+
+bool Proxy::clients_are_leaving() const {
+  return std::ranges::any_of(clients_, [](const auto& client) { return client.second->is_leaving(); });
 }
 
 void Proxy::end_turn() {
@@ -34,6 +44,10 @@ void Proxy::tick() {
   if (upstream_.lacks_memory) upstream_.check_memory();
   upstream_.links.advance();
   keep_links_up();
+  advance_clients();
+}
+
+void Proxy::advance_clients() {
   for (const auto& [number, client] : clients_) client->advance(upstream_.host.now_ms());
 }
 

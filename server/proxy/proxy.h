@@ -23,6 +23,11 @@ class Proxy {
   [[nodiscard]] Upstream& upstream() { return upstream_; }
   ProxyClient& add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin);
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
+  // Closes each client once the requests that have run are answered. After `grace_ms` no new request is sent.
+  void dismiss_clients(std::uint64_t grace_ms, bool spares_main_port);
+  // Keeps the clients whose requests are still being sent.
+  void cancel_dismissal() { upstream_.dismissal.reset(); }
+  [[nodiscard]] bool clients_are_leaving() const;
   // Handles timeouts and retries. Call it every kTick_ms.
   void tick();
   // Acts on all events since the last call. Call it in each event loop iteration, outside the sockets' callbacks.
@@ -31,6 +36,7 @@ class Proxy {
   [[nodiscard]] const std::string& error() const { return error_; }
 
  private:
+  void advance_clients();
   void keep_links_up();
 
   Upstream upstream_;

@@ -40,7 +40,7 @@ void ProxyClient::begin_with(std::string_view input, bool half_closed) {
 
 void ProxyClient::on_data(std::string_view bytes) {
   schedule();
-  if (done_) return;
+  if (done_ || stopped_) return;
   const std::uint64_t now_ms = upstream_.host.now_ms();
   own_.proxied().set_time(now_ms);
   try {
@@ -83,8 +83,8 @@ void ProxyClient::process() noexcept {
     for_each_leader([now_ms](LeaderConnection& leader) { leader.proxied().set_time(now_ms); });
     route_if_sharded();
     if (client_ended_) hang_up();
-    for_each_leader([](LeaderConnection& leader) { leader.follow_leader(); });
-    if (router_) router_->advance(now_ms);
+    follow_leaders(now_ms);
+    if (is_dismissed() && stop_if_due(now_ms)) follow_leaders(now_ms);
     exchange();
     done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !is_writing())));
     if (done_) for_each_leader([](LeaderConnection& leader) { leader.disconnect(); });
@@ -93,8 +93,32 @@ void ProxyClient::process() noexcept {
   }
 }
 
+void ProxyClient::follow_leaders(std::uint64_t now_ms) {
+  for_each_leader([](LeaderConnection& leader) { leader.follow_leader(); });
+  if (router_) router_->advance(now_ms);
+}
+
+bool ProxyClient::is_dismissed() const {
+  return stopped_ || (upstream_.dismissal && !(upstream_.dismissal->spares_main_port && origin_.at_main_port));
+}
+
+// Some libraries resend a whole pipeline if a part of it is not answered, so a client gets time to become idle.
+bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
+  stopped_ = stopped_ || now_ms >= upstream_.dismissal->cutoff_ms ||
+             (router_ ? router_->is_between_requests() : own_.proxied().is_between_requests());
+  for_each_leader([this](LeaderConnection& leader) {
+    ProxiedConnection& proxied = leader.proxied();
+    stopped_ = stopped_ || proxied.has_blocked();
+    // A router's connections continue, because it has already decided which requests run.
+    if (router_ ? proxied.has_blocked() || proxied.stopped() : stopped_) proxied.stop();
+  });
+  if (stopped_ && router_) router_->stop();
+  if (stopped_) client_->linger();
+  return stopped_;
+}
+
 void ProxyClient::route_if_sharded() {
-  if (!upstream_.routes.sharded() || router_ || !own_.proxied().can_hand_over()) return;
+  if (!upstream_.routes.sharded() || router_ || stopped_ || !own_.proxied().can_hand_over()) return;
   Host& host = upstream_.host;
   const WriteIds ids(host.random_number(), host.wall_ms() - host.now_ms());
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
@@ -145,7 +169,8 @@ bool ProxyClient::unread() const {
 bool ProxyClient::takes_requests() const {
   const std::size_t unanswered_max =
       upstream_.held > kHeldMax || upstream_.lacks_memory ? kUnansweredMin : kUnansweredMax;
-  if (client_ended_ || over()) return false;
+  if (client_ended_) return false;
+  if (stopped_ || over()) return stopped_;  // a client may read its replies only after writing its whole pipeline
   return !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max, upstream_.leader.has_value()));
 }
 

@@ -29,6 +29,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void advance(std::uint64_t now_ms);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
   void process() noexcept;
+  // Returns true if the proxy is dismissing this client, and can expect it to be done soon.
+  [[nodiscard]] bool is_leaving() const { return is_dismissed() && !own_.proxied().awaits_shutdown(); }
   // Returns true if this object may be destroyed.
   [[nodiscard]] bool done() const { return done_ && !scheduled_; }
 
@@ -49,6 +51,9 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
     for (const auto& [shard, leader] : others_) visit(*leader);
   }
   [[nodiscard]] bool is_writing() const { return client_->unsent() > 0; }
+  [[nodiscard]] bool is_dismissed() const;
+  [[nodiscard]] bool stop_if_due(std::uint64_t now_ms);
+  void follow_leaders(std::uint64_t now_ms);
   void route_if_sharded();
   void hang_up();
   void exchange();
@@ -69,6 +74,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   bool scheduled_ = false;
   bool client_ended_ = false;  // the client will send no more input
   bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
+  bool stopped_ = false;       // no further request is sent, and the client's input is discarded
   bool done_ = false;
 };
 

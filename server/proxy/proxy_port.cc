@@ -49,13 +49,21 @@ class ProxyPort::Thread {
   Thread(const Thread&) = delete;
   Thread& operator=(const Thread&) = delete;
 
-  [[nodiscard]] Status listen(const Options& options);
+  [[nodiscard]] Status listen();
   [[nodiscard]] bool start();
+  void set_mode(replica::ProxyMode mode, std::uint64_t grace_ms);
+  [[nodiscard]] bool clients_are_leaving() const;
   void take(std::unique_ptr<net::PassedClient> client);
   [[nodiscard]] std::string error() const;
 
  private:
-  [[nodiscard]] Status listen(const std::vector<net::ListenAddress>& addresses, bool by_tls, std::uint32_t backlog);
+  struct ModeChange {
+    replica::ProxyMode mode;
+    std::uint64_t grace_ms;
+  };
+
+  [[nodiscard]] Status listen(const std::vector<net::ListenAddress>& addresses, bool by_tls);
+  void change_mode();
   void accept(UniqueFd fd, bool by_tls);
   void accept_here(UniqueFd fd);
   void accept_passed();
@@ -63,17 +71,25 @@ class ProxyPort::Thread {
   [[nodiscard]] bool at_limit() const;
   ProxyClient& add(UniqueFd fd, ClientOrigin origin, std::unique_ptr<net::tls::Codec> codec);
   void tick();
+  void end_turn();
 
-  const std::string unix_address_;  // the address of every client of proxy-unixsocket, in the form that Redis uses
+  const Options options_;
   const net::SharedSettings& settings_;
   const std::size_t clients_max_;  // the most clients that the limit on file descriptors allows
   net::Loop loop_;
   SocketHost host_;
   Proxy proxy_;
   LeaderWatch leader_watch_;
-  mutable std::mutex mutex_;  // guards `error_` and `passed_`
+  replica::ProxyMode mode_ = replica::ProxyMode::kServing;
+  std::string listen_error_;  // why the listeners could not be opened again
+
+  mutable std::mutex mutex_;  // guards the next four members
   std::string error_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
+  std::optional<ModeChange> mode_change_;
+  bool clients_are_leaving_ = false;
+
+  net::Doorbell mode_bell_{loop_.get(), [this] { change_mode(); }};
   net::Doorbell passed_bell_{loop_.get(), [this] { accept_passed(); }};
   net::Doorbell stop_bell_{loop_.get(), [this] { uv_stop(loop_.get()); }};
   net::UniqueHandle<uv_timer_t> ticks_;
@@ -83,7 +99,7 @@ class ProxyPort::Thread {
 };
 
 ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& settings)
-    : unix_address_(options.unix_socket + ":0"),
+    : options_(options),
       settings_(settings),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient),
       host_(loop_.get(), settings, options.node),
@@ -101,12 +117,12 @@ ProxyPort::Thread::~Thread() {
   thread_.join();
 }
 
-Status ProxyPort::Thread::listen(const Options& options) {
-  if (const Status plain = listen(options.addresses, false, options.backlog); !plain.ok()) return plain;
-  if (const Status encrypted = listen(options.tls_addresses, true, options.backlog); !encrypted.ok()) return encrypted;
-  if (options.unix_socket.empty()) return Done{};
+Status ProxyPort::Thread::listen() {
+  if (const Status plain = listen(options_.addresses, false); !plain.ok()) return plain;
+  if (const Status encrypted = listen(options_.tls_addresses, true); !encrypted.ok()) return encrypted;
+  if (options_.unix_socket.empty()) return Done{};
   auto listener = net::Listener::unix_socket(
-      loop_.get(), options.unix_socket, options.unix_socket_permissions, options.backlog,
+      loop_.get(), options_.unix_socket, options_.unix_socket_permissions, options_.backlog,
       [this](net::UniqueStream socket) { accept_here(net::take_descriptor(std::move(socket))); });
   if (!listener.ok())
     return Error{ErrorCode::kInUse, fmt::format("Cannot listen on proxy-unixsocket: {}", listener.error().message)};
@@ -114,9 +130,9 @@ Status ProxyPort::Thread::listen(const Options& options) {
   return Done{};
 }
 
-Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresses, bool by_tls, std::uint32_t backlog) {
+Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresses, bool by_tls) {
   for (const net::ListenAddress& address : addresses) {
-    auto listener = net::Listener::tcp(loop_.get(), address, backlog, [this, by_tls](net::UniqueStream socket) {
+    auto listener = net::Listener::tcp(loop_.get(), address, options_.backlog, [this, by_tls](net::UniqueStream socket) {
       accept(net::take_descriptor(std::move(socket)), by_tls);
     });
     if (listener.ok()) {
@@ -132,7 +148,7 @@ bool ProxyPort::Thread::start() {
   uv_timer_start(
       ticks_.get(), [](uv_timer_t* timer) { static_cast<Thread*>(timer->data)->tick(); }, 0, Proxy::kTick_ms);
   uv_prepare_start(turn_end_.get(),
-                   [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->proxy_.end_turn(); });
+                   [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->end_turn(); });
   try {
     thread_ = std::thread([this] { uv_run(loop_.get(), UV_RUN_DEFAULT); });
   } catch (const std::system_error&) {
@@ -157,7 +173,8 @@ bool ProxyPort::Thread::admit(const UniqueFd& fd, bool by_tls) const {
 
 void ProxyPort::Thread::accept_here(UniqueFd fd) {
   if (!admit(fd, false)) return;
-  add(std::move(fd), {.local = true, .peer = unix_address_, .local_address = unix_address_}, nullptr);
+  const std::string address = options_.unix_socket + ":0";  // the form that Redis uses
+  add(std::move(fd), {.local = true, .peer = address, .local_address = address}, nullptr);
 }
 
 void ProxyPort::Thread::accept(UniqueFd fd, bool by_tls) {
@@ -188,6 +205,7 @@ void ProxyPort::Thread::accept_passed() {
   for (const auto& client : passed) {
     if (!admit(client->fd, client->tls != nullptr)) continue;
     ClientOrigin origin = origin_of(client->fd.get()).value_or(ClientOrigin{.local = client->local});
+    origin.at_main_port = true;
     add(std::move(client->fd), std::move(origin), std::move(client->tls))
         .begin_with(client->input, client->half_closed);
   }
@@ -198,11 +216,49 @@ ProxyClient& ProxyPort::Thread::add(UniqueFd fd, ClientOrigin origin, std::uniqu
   return proxy_.add(host_.make_socket(std::move(fd), std::move(codec)), std::move(origin));
 }
 
+void ProxyPort::Thread::set_mode(replica::ProxyMode mode, std::uint64_t grace_ms) {
+  const std::lock_guard lock(mutex_);
+  mode_change_ = {mode, grace_ms};
+  mode_bell_.ring();
+}
+
+void ProxyPort::Thread::change_mode() {
+  std::unique_lock lock(mutex_);
+  const std::optional<ModeChange> change = std::exchange(mode_change_, std::nullopt);
+  if (!change || std::exchange(mode_, change->mode) == change->mode) return;
+  clients_are_leaving_ = mode_ == replica::ProxyMode::kStopping;
+  lock.unlock();
+  listeners_.clear();
+  listen_error_.clear();
+  if (mode_ != replica::ProxyMode::kServing) {
+    return proxy_.dismiss_clients(change->grace_ms, /*spares_main_port=*/mode_ == replica::ProxyMode::kDrained);
+  }
+  proxy_.cancel_dismissal();
+  if (const Status listening = listen(); !listening.ok()) {
+    host_.warn(listening.error().message);
+    listen_error_ = "could not be opened again";
+  }
+}
+
+bool ProxyPort::Thread::clients_are_leaving() const {
+  const std::lock_guard lock(mutex_);
+  return clients_are_leaving_ || mode_change_.has_value();
+}
+
+void ProxyPort::Thread::end_turn() {
+  proxy_.end_turn();
+  host_.lingering().advance();
+  if (mode_ != replica::ProxyMode::kStopping) return;
+  const std::lock_guard lock(mutex_);
+  clients_are_leaving_ = proxy_.clients_are_leaving() || !host_.lingering().empty();
+}
+
 void ProxyPort::Thread::tick() {
   leader_watch_.ask();
   proxy_.tick();
   const std::lock_guard lock(mutex_);
   error_ = at_limit() ? "has reached maxclients" : proxy_.error();
+  if (!listen_error_.empty()) error_ = listen_error_;
 }
 
 std::string ProxyPort::Thread::error() const {
@@ -212,7 +268,7 @@ std::string ProxyPort::Thread::error() const {
 
 Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const net::SharedSettings& settings) {
   auto thread = std::make_unique<Thread>(options, settings);
-  if (const Status listening = thread->listen(options); !listening.ok()) return listening.error();
+  if (const Status listening = thread->listen(); !listening.ok()) return listening.error();
   if (!thread->start())
     return Error{ErrorCode::kIo, "Cannot start the thread of the proxy port: the system is out of threads or memory"};
   return std::unique_ptr<ProxyPort>(new ProxyPort(std::move(thread)));
@@ -221,6 +277,14 @@ Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const
 ProxyPort::ProxyPort(std::unique_ptr<Thread> thread) : thread_(std::move(thread)) {}
 
 ProxyPort::~ProxyPort() = default;
+
+void ProxyPort::set_mode(replica::ProxyMode mode, std::uint64_t grace_ms) {
+  thread_->set_mode(mode, grace_ms);
+}
+
+bool ProxyPort::clients_are_leaving() const {
+  return thread_->clients_are_leaving();
+}
 
 void ProxyPort::take(std::unique_ptr<net::PassedClient> client) {
   thread_->take(std::move(client));

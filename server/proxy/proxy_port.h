@@ -10,6 +10,7 @@
 #include "server/net/passed_client.h"
 #include "server/net/shared_settings.h"
 #include "server/proxy/link/link_proof.h"
+#include "server/replica/proxy_mode.h"
 
 namespace redraft::proxy {
 
@@ -35,10 +36,14 @@ class ProxyPort {
   ProxyPort(const ProxyPort&) = delete;
   ProxyPort& operator=(const ProxyPort&) = delete;
 
-  // Takes over a client of the main port. May be called from any thread.
+  // The following functions may be called from any thread.
+  //
+  // Closes or reopens the listeners, and dismisses clients as in Proxy::dismiss_clients.
+  void set_mode(replica::ProxyMode mode, std::uint64_t grace_ms);
+  [[nodiscard]] bool clients_are_leaving() const;
+  // Takes over a client of the main port.
   void take(std::unique_ptr<net::PassedClient> client);
-  // Returns why a new client would not be served, as a phrase to follow "the proxy port", or an empty string. May be
-  // called from any thread.
+  // Returns why a new client would not be served, as a phrase to follow "the proxy port", or an empty string.
   [[nodiscard]] std::string error() const;
 
  private:

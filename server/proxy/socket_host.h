@@ -27,6 +27,8 @@ class SocketHost final : public Host {
     return std::make_unique<net::PolledSocket>(sockets_, loop_, std::move(fd), std::move(codec));
   }
 
+  [[nodiscard]] net::LingeringSockets& lingering() { return sockets_.lingering; }
+
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }
   [[nodiscard]] std::uint64_t wall_ms() const override;

@@ -35,6 +35,13 @@ struct Upstream {
   ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
 
+  // Set while the proxy dismisses its clients.
+  struct Dismissal {
+    std::uint64_t cutoff_ms = 0;  // from then on, no new request is sent even for a client that is never idle
+    bool spares_main_port = false;
+  };
+  std::optional<Dismissal> dismissal = {};
+
   std::size_t held = 0;             // bytes buffered by all clients
   std::size_t unchecked_bytes = 0;  // by which their buffers have grown since `lacks_memory` was determined
   bool lacks_memory = false;

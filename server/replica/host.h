@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "base/shared_bytes.h"
 #include "server/replica/process_view.h"
+#include "server/replica/proxy_mode.h"
 #include "server/replica/server_call.h"
 #include "server/replica/source_view.h"
 
@@ -87,6 +88,9 @@ class Host {
   // Stop and resume calling `Replica::client_input`; bytes already handed over stay with the session.
   virtual void pause_reading(Session& session) = 0;
   virtual void resume_reading(Session& session) = 0;
+  virtual void set_proxy_mode(ProxyMode /*mode*/) {}
+  // Returns true while the proxy has dismissed clients, or the last replies of any dismissed client are in transit.
+  [[nodiscard]] virtual bool clients_are_leaving() const { return false; }
 
   // Peers. The host dials every address given here (both lanes, with backoff) and drops links to others. `node` is only
   // a name for what is dialled: an address whose node is not known has one above every node's id (see kContactBase).

@@ -58,6 +58,7 @@ enum class Hold : std::uint16_t {
   kShards = 1024,        // the request waits for a locked key, or for other shards
   kOutcome = 2048,       // a proxy waits to learn which requests of an earlier connection have run
   kBecomingLink = 4096,  // the host takes the connection over as a proxy's link
+  kLeaving = 8192,       // no further request runs, and the input is discarded (Closer::dismiss)
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.

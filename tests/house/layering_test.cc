@@ -69,7 +69,7 @@ const std::map<std::string, std::set<std::string>> kArrows = {
       "server/replica/clients", "server/multiplex"}},
     {"server/proxy",
      {"base", "resp", "server/store", "server/scripting", "server/commands", "server/multiplex", "server/net",
-      "server/node_link"}},
+      "server/node_link", "server/replica"}},
     {"server/redis_link",
      {"base", "resp", "server/json", "server/store", "server/search", "server/commands", "server/replica",
       "server/net"}},

@@ -171,7 +171,7 @@ void Client::received(ssize_t size, const uv_buf_t& buffer) {
 // Decrypts all received TLS data into the session's input buffer. It continues even if that buffer fills up, because
 // the bytes have already been read from the socket.
 void Client::take_sealed() {
-  while (!closed() && !closing_ && tls_->has_input()) {
+  while (!closed() && takes_input() && tls_->has_input()) {
     const std::span<char> space = clients_.sink().input_space(session_, std::max(tls_->input_size(), kReadMin));
     const std::size_t size = tls_->read(space);
     if (size == 0) break;

@@ -80,7 +80,7 @@ class Client final : private multiplex::ByteStream::Owner {
   void read_now();
   [[nodiscard]] bool reading() const { return reading_; }
   [[nodiscard]] int descriptor() const { return session_.address().fd; }
-  // Stops reading. The connection is closed once all output has been written.
+  // Stops reading, unless the session is dismissed. The connection is closed once all output has been written.
   void close_after_output();
   // Closes the socket immediately. `Clients` notifies the replica later.
   void close();
@@ -149,7 +149,8 @@ class Client final : private multiplex::ByteStream::Owner {
   void hang_up();
   void lose_reader();
   void read_or_stop();
-  [[nodiscard]] bool wants_input() const { return pauses_ == 0 && !closing_ && !session_.half_closed; }
+  [[nodiscard]] bool takes_input() const { return !closing_ || session_.held(replica::Hold::kLeaving); }
+  [[nodiscard]] bool wants_input() const { return pauses_ == 0 && takes_input() && !session_.half_closed; }
   [[nodiscard]] std::size_t unsent_in_session() const { return session_.output().size() - session_.output_sent; }
   void wrote(std::size_t size);
   void keep_output();

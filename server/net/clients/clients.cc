@@ -1,5 +1,7 @@
 #include "server/net/clients/clients.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -378,6 +380,7 @@ void Clients::flush(std::uint64_t now_us) {
   to_flush_.erase(to_flush_.begin(), to_flush_.begin() + static_cast<std::ptrdiff_t>(count));
   io_.count_served(sockets);
   drop_some_leaving();
+  link_sockets_.lingering.advance();
   if (!crowd_.empty()) relieve_crowd();
   if (settings_.maxmemory_clients != 0) keep_memory_bound();
   flush_links(now_us);
@@ -387,9 +390,19 @@ void Clients::flush(std::uint64_t now_us) {
 // Closes a limited number of clients, because closing thousands of sockets at once would delay Raft messages.
 void Clients::drop_some_leaving() {
   for (std::size_t left = std::min(leaving_.size(), kDroppedPerTurn); left > 0; --left) {
-    if (const auto found = by_number_.find(leaving_.front()); found != by_number_.end()) drop(*found->second);
+    if (const auto found = by_number_.find(leaving_.front()); found != by_number_.end()) drop_gently(*found->second);
     leaving_.pop_front();
   }
+}
+
+// Lets the socket of a dismissed client linger, if it has had any reply.
+void Clients::drop_gently(Client& client) {
+  const replica::Session& session = client.session();
+  if (!session.held(replica::Hold::kLeaving) || session.bytes_out == 0 || client.on_link()) return drop(client);
+  if (client.on_io_thread()) return client.switch_thread();  // it is flushed again when it has returned
+  UniqueFd socket(fcntl(client.descriptor(), F_DUPFD_CLOEXEC, 0));
+  drop(client);
+  link_sockets_.lingering.add(std::move(socket));
 }
 
 void Clients::keep_memory_bound() {

@@ -79,6 +79,7 @@ class Clients final : public ClientOwner {
   void close_all();
   // Returns true if the output of all clients is written. Otherwise asks the I/O threads to report as soon as it is.
   [[nodiscard]] bool all_written();
+  [[nodiscard]] bool any_lingers() const { return !link_sockets_.lingering.empty(); }
 
   // Appends to `idle` the clients that may be read while a script is running (busy_clients.h).
   void collect_idle(std::vector<Client*>& idle);
@@ -132,6 +133,7 @@ class Clients final : public ClientOwner {
   void resume_crowd();
   void watch_crowd();
   void drop_some_leaving();
+  void drop_gently(Client& client);
   void keep_memory_bound();
   void recount_memory();
 

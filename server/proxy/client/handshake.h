@@ -15,6 +15,7 @@ namespace redraft::proxy {
 struct ClientOrigin {
   bool local = false;              // the client is on this machine, which matters for protected-mode
   bool by_tls = false;             // the client's own connection uses TLS
+  bool at_main_port = false;       // `redirect-mode proxy` has passed the client on
   std::string peer = {};           // the client's address, as CLIENT LIST shows it; empty if it is not known
   std::string local_address = {};  // the address to which the client has connected
 };

@@ -71,7 +71,7 @@ void ProxiedConnection::set_client_unread(bool unread) {
 bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   if (session_.needs_begin() && stream_.ahead == 0) return false;
-  return open() && !over_ && stream_.steps.empty() && !settling() && !sent_is_stale_ &&
+  return open() && !over_ && !stopped_ && stream_.steps.empty() && !settling() && !sent_is_stale_ &&
          stream_.mode != Stream::Mode::kAwaitsReplication && !awaits_router();
 }
 

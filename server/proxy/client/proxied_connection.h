@@ -77,6 +77,18 @@ class ProxiedConnection {
   // Returns true if the client's connection must be closed once `to_client` has been written.
   [[nodiscard]] bool over() const { return over_; }
 
+  // ---- Dismissing the client (docs/internals/decisions/0035-orderly-stop.md)
+  // Returns true if all requests are answered, and no transaction is open.
+  [[nodiscard]] bool is_between_requests() const { return requests_.unanswered().empty() && !answered_.is_prepared(); }
+  // Returns true if the oldest request is a blocking command that has waited for a moment.
+  [[nodiscard]] bool has_blocked() const;
+  // Returns true if the oldest request is SHUTDOWN, which ends with the leader's process.
+  [[nodiscard]] bool awaits_shutdown() const;
+  // Sends no more requests, and withdraws a blocked one. The connection is over when each request has either got its
+  // reply or will never run. Call it again after each event until then.
+  void stop();
+  [[nodiscard]] bool stopped() const { return stopped_; }
+
   // ---- The leader's side
   //
   // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
@@ -254,6 +266,9 @@ class ProxiedConnection {
   };
 
   [[nodiscard]] bool may_send() const;
+  [[nodiscard]] bool oldest_may_block() const {
+    return !queue_.empty() && commands::may_block(*queue_.front().command) && !queue_.front().queued;
+  }
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   void send_unfinished();
   [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
@@ -295,6 +310,7 @@ class ProxiedConnection {
   [[nodiscard]] bool resends_by_id(const Request& request) const;
 
   std::uint64_t now_ms_ = 0;
+  bool stopped_ = false;
   bool over_ = false;
 
   // The client.

@@ -18,6 +18,7 @@ using enum commands::Where;
 
 constexpr std::uint64_t kRouterWait_ms = 1000;
 constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
+constexpr std::uint64_t kUsualReplyMax_ms = 100;
 // A request with an idempotency key is resent for this long to a leader that keeps answering INDOUBT.
 constexpr std::uint64_t kDoubtMax_ms = 5000;
 constexpr std::string_view kInDoubt =
@@ -39,9 +40,25 @@ void ProxiedConnection::hang_up() {
 // must still learn soon that a blocked client has gone, or it would pop an element for it.
 bool ProxiedConnection::must_stay_writable() const {
   if (!session_.may_defer() || queue_.empty()) return false;
-  if (!commands::may_block(*queue_.front().command) || queue_.front().queued) return true;
+  if (!oldest_may_block()) return true;
   const bool is_last = queue_.size() == 1 && requests_.unsent().empty();
   return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kSurelyBlocked_ms;
+}
+
+bool ProxiedConnection::has_blocked() const {
+  return oldest_may_block() && now_ms_ >= oldest_.since_ms + kUsualReplyMax_ms;
+}
+
+bool ProxiedConnection::awaits_shutdown() const {
+  return !queue_.empty() && queue_.front().command->id == CommandId::kShutdown;
+}
+
+// Closing the stream withdraws a blocked pop. As after a failover, the leader then tells whether it was served first.
+void ProxiedConnection::stop() {
+  stopped_ = true;
+  if (has_blocked() && !over_) lost();
+  const bool awaits_reply = !queue_.empty() || awaits_outcome() || stream_.long_reply != Stream::LongReply::kNone;
+  over_ = over_ || (!awaits_reply && stream_.steps.empty());
 }
 
 // The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
@@ -149,7 +166,7 @@ void ProxiedConnection::lost() {
 // Ends the connection to the node.
 void ProxiedConnection::leave_leader() {
   if (!queue_.empty()) {
-    oldest_.interrupted = commands::may_block(*queue_.front().command) && !queue_.front().queued;
+    oldest_.interrupted = oldest_may_block();
     abandoned_ = std::exchange(queue_, {});
     ids_.choose(abandoned_);
     const auto session_knows = [](const Request& request) { return request.recorded && request.in_doubt; };

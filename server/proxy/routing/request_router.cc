@@ -109,7 +109,8 @@ void RequestRouter::advance(std::uint64_t now_ms) {
   deliver();
   over_ = over_ || connections_.failed() || replies_.held_push_bytes() > kHeldPushBytesMax;
   if (over_) return;
-  form_groups();
+  stopped_ ? drop_unsent_groups() : form_groups();
+  if (over_) return;
   send_groups();
   deliver();
   close_if_finished();
@@ -169,6 +170,17 @@ void RequestRouter::form_groups() {
     group_bytes_ += group->size = group->bytes.size();
     groups_.push_back(std::move(*group));
   }
+}
+
+// A waiting group before one that was sent still runs, because the later reply could not be delivered otherwise.
+void RequestRouter::drop_unsent_groups() {
+  if (exclusive_ != nullptr) return;  // the members of a batch count as waiting while it is in flight
+  while (!groups_.empty() && groups_.back().progress == Progress::kWaiting && !groups_.back().id.may_have_run) {
+    group_bytes_ -= groups_.back().size;
+    groups_.pop_back();
+  }
+  next_ = std::min(next_, groups_.size());
+  over_ = groups_.empty();
 }
 
 // The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.

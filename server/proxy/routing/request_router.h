@@ -34,6 +34,10 @@ class RequestRouter final : private ShardConnections::Listener {
   void advance(std::uint64_t now_ms);
 
   // These have the same meaning as in ProxiedConnection.
+  [[nodiscard]] bool is_between_requests() const {
+    return groups_.empty() && grouper_.rest().empty() && !connections_.prepared_shard();
+  }
+  void stop() { stopped_ = true; }
   [[nodiscard]] std::string& to_client() { return replies_.bytes(); }
   [[nodiscard]] bool half_closed() const { return half_closed_; }
   [[nodiscard]] bool over() const { return over_; }
@@ -49,6 +53,7 @@ class RequestRouter final : private ShardConnections::Listener {
                 ShardDirectory& routes, WriteIds ids, std::uint64_t now_ms);
 
   void form_groups();
+  void drop_unsent_groups();
   void send_groups();
   [[nodiscard]] bool awaits_client_id() const;
   [[nodiscard]] bool may_batch() const;
@@ -112,6 +117,7 @@ class RequestRouter final : private ShardConnections::Listener {
   std::uint64_t bytes_in_since_read_ = 0;
   bool half_closed_ = false;
   bool gave_up_ = false;  // the client waited for a reply before it half-closed
+  bool stopped_ = false;
   bool over_ = false;
 };
 

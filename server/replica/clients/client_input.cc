@@ -52,6 +52,7 @@ void ClientInput::received(Session& session, std::size_t size) {
   if (!session.input.received(size)) {
     return close_on_error(session, "internal error: the bytes read exceed the input buffer");
   }
+  if (session.held(Hold::kLeaving)) return session.input.consume(size);
   leader_wait_.input_arrived(session, size);
   session.traffic.received(size);
   statistics_.bytes_in.total += size;

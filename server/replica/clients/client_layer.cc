@@ -37,6 +37,7 @@ Session& ClientLayer::connected(ClientAddress address) {
   users_.log_out(session);
   session.parser.set_bulk_max(static_cast<std::int64_t>(settings_.values().proto_max_bulk_len));
   if (session.address().own_process) session.parser = resp::RequestParser::without_limits();
+  dismissal_.connected(session);
   return session;
 }
 
@@ -173,7 +174,9 @@ void ClientLayer::follow(bool led) {
   sessions_.for_each([&](Session& session) {
     const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
     const bool is_told = session.proxy.active || session.options.notices != Notices::kNone || asks_sentinel;
-    if (!session.options.readonly && !is_told) closer_.close_after_replies(session);
+    if (session.options.readonly || is_told) return;
+    closer_.dismiss(session);
+    closer_.close_after_replies(session);
   });
 }
 

@@ -19,6 +19,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/config_sync.h"
+#include "server/replica/clients/dismissal.h"
 #include "server/replica/clients/dispatcher.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/identity_gate.h"
@@ -137,6 +138,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] Events& events() { return events_; }
   [[nodiscard]] ClientOutput& output() { return output_; }
   [[nodiscard]] Closer& closer() { return closer_; }
+  [[nodiscard]] Dismissal& dismissal() { return dismissal_; }
   [[nodiscard]] ClientPause& pause() { return pause_; }
   [[nodiscard]] Redirects& redirects() { return redirects_; }
   [[nodiscard]] Proposer& proposer() { return proposer_; }
@@ -286,6 +288,7 @@ class ClientLayer final : public GroupClients {
   ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, reads_};
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
   BlockedClients blocked_{services_, proxied_, redirects_, proposer_, reply_order_};
+  Dismissal dismissal_{services_, closer_, blocked_};
   LostWrites lost_writes_{services_, redirects_, proposer_, reply_order_};
   AppliedReplies applied_replies_{services_, running_, pushes_,      tracking_,    monitors_,      redis_replicas_,
                                   events_,   blocked_, idempotency_, reply_order_, proxy_sessions_};

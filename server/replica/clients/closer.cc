@@ -14,6 +14,12 @@ void Closer::close_after_replies(Session& session) {
   if (session.pending.empty()) close_now(session);
 }
 
+void Closer::dismiss(Session& session) {
+  session.hold(Hold::kLeaving);
+  session.input.consume(session.input.size());
+  host_.output_ready(session);  // the host may have paused reading because of that input
+}
+
 // When a node closes a proxied connection, the proxy assumes a shutdown and moves the client to the next leader. The
 // kDismissed error tells the proxy that the close is deliberate, so that it disconnects the client instead.
 void Closer::close_now(Session& session) {

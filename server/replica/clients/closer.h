@@ -12,6 +12,9 @@ class Closer {
 
   // Accepts no further requests, and closes the connection once the pending ones are answered.
   void close_after_replies(Session& session);
+  // Runs no further request of the session. Its input is still read, so that a client that writes a long pipeline
+  // before it reads gets its replies. If the connection is closed later, it is not reset.
+  void dismiss(Session& session);
   // Closes the connection without waiting for pending requests. Buffered output is still sent.
   void close_now(Session& session);
   // Closes the connection at once, and withdraws the client's blocking command so that it pops nothing.

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::uint64_t kStatusInterval_us = 1'000'000;
 constexpr std::uint64_t kSampleInterval_us = 100'000;
+constexpr std::uint64_t kShutdownPoll_us = 10'000;  // the proxy's thread does not report that its clients have left
 
 }  // namespace
 
@@ -190,7 +191,7 @@ void Node::ask_to_wake() {
   ++statistics_.turns.total;
   statistics_.turns_us.total += std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us;
   const bool busy = !group_.diverged() && (group_.work_is_left() || clients_.work_is_left());
-  const std::uint64_t sample_us = now_.monotonic_us + kSampleInterval_us;
+  const std::uint64_t sample_us = now_.monotonic_us + (phase_ == Phase::kStopping ? kShutdownPoll_us : kSampleInterval_us);
   const bool serves_shards = phase_ != Phase::kLoading && !group_.applying() && !group_.diverged();
   const std::uint64_t shards_us =
       serves_shards ? std::min(control_plane_.next_step_us(), shard_services_.next_step_us()) : sample_us;
@@ -238,6 +239,7 @@ void Node::drain_asked(bool drained) {
   host_.log(LogLevel::kNotice, drained ? "This node is drained until it restarts: it is not ready, and avoids leading"
                                        : "This node is no longer drained");
   group_.set_drained(drained);
+  steer_proxy();
   peers_.send_status(group_.status());
 }
 
@@ -274,7 +276,13 @@ void Node::terminate(int exit_status) {
   }
   phase_ = Phase::kStopping;
   stopping_since_us_ = now_.monotonic_us;
+  steer_proxy();
   transfer_leadership();
+}
+
+void Node::steer_proxy() {
+  if (phase_ == Phase::kStopping) return host_.set_proxy_mode(ProxyMode::kStopping);
+  host_.set_proxy_mode(group_.drained() ? ProxyMode::kDrained : ProxyMode::kServing);
 }
 
 void Node::shut_down(Session& session, bool now) {
@@ -287,8 +295,9 @@ void Node::shut_down(Session& session, bool now) {
 
 // As in Redis, this also aborts a shutdown that a signal started.
 bool Node::abort_shutdown() {
-  if (phase_ != Phase::kStopping || stopped_ || diverged_) return false;
+  if (phase_ != Phase::kStopping || stopped_ || diverged_ || exit_by_us_ != 0) return false;
   phase_ = Phase::kServing;
+  steer_proxy();
   host_.log(LogLevel::kWarning, "Shutdown manually aborted.");
   for (const std::uint64_t session : std::exchange(shutting_down_, {})) {
     clients_.answer_later(session,
@@ -314,18 +323,36 @@ void Node::transfer_leadership() {
   if (best != nullptr) group_.feed(raft::TransferLeadership{best->node});
 }
 
-// Stops the node once it is ready to exit. A leader whose followers lag waits up to shutdown-timeout for one of them to
-// catch up and take over, as Redis waits for its replicas.
+// The node first transfers its leadership and lets its proxy finish, then closes the clients of the main port, and then
+// exits. The last fifth of shutdown-timeout is reserved for the main port.
 void Node::continue_shutdown() {
   if (stopped_) return;
-  transfer_leadership();
+  const std::uint64_t limit_us = settings_.values().shutdown_limit_ms() * 1000;
+  if (exit_by_us_ == 0) {
+    transfer_leadership();
+    if (!has_handed_over()) return;
+    if (host_.clients_are_leaving() && now_.monotonic_us < stopping_since_us_ + limit_us - limit_us / 5) return;
+    exit_by_us_ = std::max(stopping_since_us_ + limit_us, now_.monotonic_us + limit_us / 5);
+    clients_.dismissal().begin(stopping_since_us_ + settings_.values().shutdown_grace_ms() * 1000);
+  }
+  if (clients_.dismissal().advance() || host_.clients_are_leaving()) {
+    if (now_.monotonic_us < exit_by_us_) return;
+    host_.log(LogLevel::kWarning, "Exiting after shutdown-timeout, although some clients have not got their replies");
+  }
+  stop_host(exit_status_);
+}
+
+// A leader whose followers lag waits up to shutdown-timeout for one of them to catch up and take over, as Redis waits
+// for its replicas.
+bool Node::has_handed_over() {
   const bool awaits = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   const std::uint64_t timeout_us = std::uint64_t{settings_.values().shutdown_timeout_s} * 1'000'000;
   const bool over =
       now_.monotonic_us >= stopping_since_us_ + (awaits ? timeout_us : std::min(timeout_us, kStopBound_us));
   const bool alone = group_.raft()->configuration().members().size() <= 1;
-  if (!over && !(group_.settled() && (alone || (!group_.raft_leads() && group_.raft()->leader().value != 0)))) return;
-  if (!maintenance_.awaits_moves() && !clients_.proxied().awaits_moves()) stop_host(exit_status_);
+  const bool is_followed = alone || (!group_.raft_leads() && group_.raft()->leader().value != 0);
+  return (over || (group_.settled() && is_followed)) && !maintenance_.awaits_moves() &&
+         !clients_.proxied().awaits_moves();
 }
 
 // Runs in place of the normal event loop iteration once this node's state has diverged. The node closes its clients,

@@ -79,6 +79,12 @@ struct Values {
   [[nodiscard]] std::uint64_t lease_us() const {
     return read_mode == ReadMode::kLease ? std::uint64_t{election_timeout_ms} * 1000 / 2 : 0;
   }
+  // How long a process that shuts down waits for its clients to get their replies.
+  [[nodiscard]] std::uint64_t shutdown_limit_ms() const {
+    return std::uint64_t{shutdown_timeout_s == 0 ? 1 : shutdown_timeout_s} * 1000;
+  }
+  // For how much of that time it still runs new requests of a client that is never idle.
+  [[nodiscard]] std::uint64_t shutdown_grace_ms() const { return shutdown_timeout_s < 8 ? shutdown_limit_ms() / 4 : 2000; }
   std::uint32_t election_timeout_ms = 1000;
   std::uint32_t heartbeat_interval_ms = 100;
   std::uint32_t max_clock_drift_ppm = 500;

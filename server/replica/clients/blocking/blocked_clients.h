@@ -37,6 +37,10 @@ class BlockedClients {
 
   // Handles CLIENT UNBLOCK. Returns false if the session has no blocking command in the log.
   [[nodiscard]] bool unblock(const Session& session, bool with_error);
+  // Returns true if the session's blocking command was withdrawn through the log, and so has popped nothing.
+  [[nodiscard]] bool is_withdrawn(const Session& session) {
+    return session.awaits_write() && session.pending.front().blocked && waiter_of(session) == nullptr;
+  }
   // Stops tracking the session and withdraws its blocking command. Must be called before the session is destroyed.
   void remove(Session& session);
 
