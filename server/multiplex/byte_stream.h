@@ -45,6 +45,8 @@ class ByteStream {
   [[nodiscard]] virtual std::size_t unsent() const = 0;
   // Half-closes the stream after the unsent bytes. Reading continues.
   virtual void finish() = 0;
+  // For a stream of a link, returns a time at or shortly before the link's last input. Otherwise returns 0.
+  [[nodiscard]] virtual std::uint64_t link_heard_ms() const { return 0; }
 
  protected:
   [[nodiscard]] Owner& owner() const { return *owner_; }
@@ -61,6 +63,7 @@ class Socket : public ByteStream {
   // Makes the socket send kHeartbeat at each interval, however busy its owner's thread is. Every `write` must then end
   // at the end of a frame, and reading must never pause.
   virtual void start_heartbeats() = 0;
+  virtual void pause_heartbeats(bool /*paused*/) {}
   // Keeps the socket from being reset when it is destroyed, even if the other side is still sending.
   virtual void linger() {}
   // Delivers the available input from outside the event loop.

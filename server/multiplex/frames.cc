@@ -16,6 +16,8 @@ bool is_valid(FrameKind kind, StreamId stream, std::size_t size) {
     case FrameKind::kClose:
       return stream != 0 && size == 0;
     case FrameKind::kHeartbeat:
+    case FrameKind::kPause:
+    case FrameKind::kResume:
       return stream == 0 && size == 0;
   }
   return false;

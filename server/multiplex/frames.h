@@ -14,7 +14,7 @@ namespace redraft::multiplex {
 
 using StreamId = std::uint32_t;
 
-enum class FrameKind : std::uint8_t { kOpen = 1, kData, kCredit, kFinish, kClose, kHeartbeat };
+enum class FrameKind : std::uint8_t { kOpen = 1, kData, kCredit, kFinish, kClose, kHeartbeat, kPause, kResume };
 
 inline constexpr std::size_t kFrameHeaderSize = 8;
 inline constexpr std::size_t kFrameDataMax = std::size_t{64} << 10;

@@ -117,7 +117,10 @@ class Multiplexer::Stream final : public ByteStream {
     owner().on_end(is_at_proxy && pending_end_ == End::kClosed ? End::kClosed : how);
   }
 
+  [[nodiscard]] std::uint64_t link_heard_ms() const override { return link_ != nullptr ? link_->heard_ms_ : heard_ms_; }
+
   void leave_link() {
+    heard_ms_ = link_->heard_ms_;
     std::exchange(link_, nullptr)->streams_.erase(id_);
     sending_ = Sending::kRefused;
     discard_output();
@@ -128,6 +131,7 @@ class Multiplexer::Stream final : public ByteStream {
 
   std::size_t send_frame(std::string_view bytes) {
     const std::size_t size = std::min({bytes.size(), credit_, kFrameDataMax});
+    if (link_->unneeded_ticks_ != 0) link_->note_need(true);
     append_header(link_->output_, FrameKind::kData, id_, size);
     link_->output_.append(bytes.data(), size);
     credit_ -= size;
@@ -155,6 +159,7 @@ class Multiplexer::Stream final : public ByteStream {
 
   Multiplexer* link_;  // null once the stream has ended
   const StreamId id_;
+  std::uint64_t heard_ms_ = 0;  // of the link when the stream ended
 
   Sending sending_ = Sending::kOpen;
   std::size_t credit_ = kFirstCredit;
@@ -198,6 +203,7 @@ Multiplexer::Stream* Multiplexer::find(StreamId id) const {
 
 void Multiplexer::on_data(std::string_view bytes) {
   silent_ms_ = 0;
+  heard_ms_ = checked_ms_;
   decode();
   input_ = bytes;
   decode();
@@ -218,6 +224,10 @@ bool Multiplexer::handle(const Frame& frame) {
     if (stream != nullptr || !accept_) return false;
     accept_(std::make_unique<Stream>(*this, frame.stream));
     return true;
+  }
+  if (frame.stream == 0 && frame.kind != FrameKind::kHeartbeat) {
+    if (accept_) set_paused(frame.kind == FrameKind::kPause);
+    return accept_ != nullptr;
   }
   if (stream == nullptr) return true;  // a heartbeat, or a frame that has crossed this side's close
   if (frame.kind == FrameKind::kData) return stream->receive(frame.data);
@@ -268,8 +278,22 @@ bool Multiplexer::has_work() const {
 
 void Multiplexer::check_silence(std::uint64_t now_ms, std::uint64_t timeout_ms) {
   const std::uint64_t last_ms = std::exchange(checked_ms_, now_ms);
-  if (last_ms != 0) silent_ms_ += std::min(now_ms - last_ms, kSilencePerCheckMax_ms);
+  if (last_ms != 0 && !paused_) silent_ms_ += std::min(now_ms - last_ms, kSilencePerCheckMax_ms);
   if (silent_ms_ > std::max(timeout_ms, kSilenceMin_ms)) end(End::kLinkSilent);
+}
+
+void Multiplexer::note_need(bool is_needed) {
+  constexpr std::uint32_t kTicksBeforePause = 10;
+  unneeded_ticks_ = is_needed ? 0 : std::min(unneeded_ticks_ + 1, kTicksBeforePause);
+  if (paused_ == (unneeded_ticks_ == kTicksBeforePause)) return;
+  set_paused(!paused_);
+  append_header(output_, paused_ ? FrameKind::kPause : FrameKind::kResume, 0);
+}
+
+void Multiplexer::set_paused(bool paused) {
+  paused_ = paused;
+  silent_ms_ = 0;
+  socket_->pause_heartbeats(paused);
 }
 
 void Multiplexer::end(End how) {

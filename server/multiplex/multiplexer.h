@@ -43,6 +43,9 @@ class Multiplexer final : private ByteStream::Owner {
   // Ends the link once it has been silent for `timeout_ms`, but for at least five heartbeat intervals. Only time in
   // which this function is called regularly counts, since the socket may not have been read otherwise.
   void check_silence(std::uint64_t now_ms, std::uint64_t timeout_ms);
+  // The proxy calls this ten times a second. Both ends pause their heartbeats, and ignore silence, once no client has
+  // depended on the link for a second. Any data resumes them.
+  void note_need(bool is_needed);
   // Ends all streams. The node's end discards their undelivered input, so that no request runs from now on.
   void end(End how);
 
@@ -66,6 +69,7 @@ class Multiplexer final : private ByteStream::Owner {
   [[nodiscard]] Stream* find(StreamId id) const;
   [[nodiscard]] bool has_room_for(std::size_t size) const;
   void fill();
+  void set_paused(bool paused);
 
   std::unique_ptr<Socket> socket_;
   Accept accept_;
@@ -81,7 +85,10 @@ class Multiplexer final : private ByteStream::Owner {
   std::deque<StreamId> senders_;  // streams that have credit and wait for their turn to send
 
   std::uint64_t checked_ms_ = 0;
+  std::uint64_t heard_ms_ = 0;  // the last check before the last input
   std::uint64_t silent_ms_ = 0;
+  std::uint32_t unneeded_ticks_ = 0;
+  bool paused_ = false;
 };
 
 }  // namespace redraft::multiplex

@@ -211,10 +211,15 @@ void PolledSocket::start_heartbeats() {
   group_.start_heartbeats(*this);
 }
 
+void PolledSocket::pause_heartbeats(bool paused) {
+  const std::lock_guard lock(mutex_);
+  heartbeats_are_paused_ = paused;
+}
+
 // Pending bytes show that this process is alive as well as a heartbeat does.
 void PolledSocket::send_heartbeat() {
   const std::lock_guard lock(mutex_);
-  if (write_failed_) return;
+  if (write_failed_ || (heartbeats_are_paused_ && pending().empty())) return;
   if (pending().empty() && codec_ == nullptr) {
     plain_output_ = multiplex::kHeartbeat;
   } else if (pending().empty() && codec_->open()) {

@@ -71,6 +71,7 @@ class PolledSocket final : public multiplex::Socket {
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
   void finish() override;
   void start_heartbeats() override;
+  void pause_heartbeats(bool paused) override;
   void linger() override { lingers_ = true; }
   void read_now() override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
@@ -107,6 +108,7 @@ class PolledSocket final : public multiplex::Socket {
   std::string plain_output_;
   std::size_t sent_ = 0;  // bytes at the front of `pending`
   bool write_failed_ = false;
+  bool heartbeats_are_paused_ = false;
 };
 
 }  // namespace redraft::net

@@ -159,6 +159,26 @@ TEST_F(MultiplexerTest, NeitherHeartbeatsNorAPauseOfThisProcessCountAsSilence) {
   EXPECT_FALSE(proxy_->ended());
 }
 
+TEST_F(MultiplexerTest, SilenceDoesNotCountOnAPausedLinkUntilTheProxySendsData) {
+  User& client = open();
+  for (int tick = 0; tick < 10; ++tick) proxy_->note_need(false);
+  transfer();
+  std::uint64_t now_ms = 1;
+  const auto stay_silent = [&] {
+    for (int tick = 0; tick < 50; ++tick, now_ms += 100) {
+      proxy_->check_silence(now_ms, 1000);
+      static_cast<void>(node_.sweep(now_ms, 1000));
+    }
+  };
+  stay_silent();
+  EXPECT_FALSE(client.end || served_[0].end);
+  client.send("BLPOP");
+  transfer();
+  stay_silent();
+  EXPECT_EQ(client.end, End::kLinkSilent);
+  EXPECT_EQ(served_[0].end, End::kLinkSilent);
+}
+
 TEST_F(MultiplexerTest, ANewLinkEndsTheStreamsOfTheOneThatItReplaces) {
   open();
   transfer();
