@@ -80,6 +80,10 @@ enum class Bug : std::uint8_t {
   kReplyToOtherStream,
   kRequestAfterSessionEnd,
   kSilentProxyKeepsSessions,
+  // docs/internals/decisions/0035-orderly-stop.md and 0036-standalone-proxy.md
+  kPopClosedWithoutOutcome,
+  kOldTermBelieved,
+  kResentAfterRestore,
 };
 
 struct Name {
@@ -152,6 +156,9 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kReplyToOtherStream, "reply-to-other-stream"},
     {Bug::kRequestAfterSessionEnd, "request-after-session-end"},
     {Bug::kSilentProxyKeepsSessions, "silent-proxy-keeps-sessions"},
+    {Bug::kPopClosedWithoutOutcome, "pop-closed-without-outcome"},
+    {Bug::kOldTermBelieved, "old-term-believed"},
+    {Bug::kResentAfterRestore, "resent-after-restore"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

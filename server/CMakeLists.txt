@@ -20,4 +20,4 @@ if(NOT REDRAFT_SANITIZE)  # the sanitizers bring their own operator new
 endif()
 set_target_properties(redraft-server PROPERTIES ENABLE_EXPORTS ON)  # for the names in a crash report's stack trace
 target_link_libraries(redraft-server
-  PRIVATE net http proxy redis_link tools $<$<NOT:$<CONFIG:Debug>>:${JEMALLOC_LIBRARY}>)
+  PRIVATE net http proxy standalone_proxy redis_link tools $<$<NOT:$<CONFIG:Debug>>:${JEMALLOC_LIBRARY}>)

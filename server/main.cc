@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <memory>
 #include <optional>
+#include <span>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -26,6 +27,7 @@
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
 #include "server/proxy/proxy_port.h"
+#include "server/proxy/standalone/standalone.h"
 #include "server/redis_link/replication_thread.h"
 #include "server/replica/clients/command_names.h"
 #include "server/replica/disk/log_bounds.h"
@@ -119,15 +121,12 @@ Status check_addresses(const redraft::replica::Settings& settings) {
 // Opens the HTTP port. Returns a null pointer if http-port is 0.
 Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::replica::Settings& settings,
                                                                 redraft::net::Server& server) {
-  const auto port = static_cast<std::uint16_t>(std::stoul(*settings.find("http-port")));
-  if (port == 0) return std::unique_ptr<redraft::http::HttpPort>();
+  if (*settings.find("http-port") == "0") return std::unique_ptr<redraft::http::HttpPort>();
+  const auto parsed = redraft::net::parse_listen_addresses(*settings.find("http-bind"), *settings.find("http-port"));
+  if (!parsed.ok()) return parsed.error();
   std::vector<redraft::http::BindAddress> addresses;
-  std::istringstream words(*settings.find("http-bind"));
-  for (std::string word; words >> word;) {
-    const auto address = redraft::net::parse_listen_address(word, port);
-    if (!address.ok()) return address.error();
-    addresses.push_back({redraft::net::format_address(address->address), address->address, address->optional});
-  }
+  for (const auto& one : *parsed)
+    addresses.push_back({redraft::net::format_address(one.address), one.address, one.optional});
   const Result<std::string> node = server.listen_to_own_threads();
   if (!node.ok()) return node.error();
   return redraft::http::HttpPort::open(addresses, *node, *settings.find("http-show-arguments") == "yes");
@@ -137,18 +136,15 @@ Result<std::unique_ptr<redraft::http::HttpPort>> open_http_port(const redraft::r
 // proxy` is configured.
 Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft::replica::Settings& settings,
                                                                    redraft::net::Server& server) {
-  const auto port = [&](std::string_view name) { return static_cast<std::uint16_t>(std::stoul(*settings.find(name))); };
   redraft::proxy::ProxyPort::Options options;
   options.backlog = settings.values().tcp_backlog;
   options.unix_socket = *settings.find("proxy-unixsocket");
   options.unix_socket_permissions = settings.values().unix_socket_perm;
-  for (const auto& [number, addresses] :
-       {std::pair(port("proxy-port"), &options.addresses), std::pair(port("tls-proxy-port"), &options.tls_addresses)}) {
-    for (const std::string& word : number == 0 ? std::vector<std::string>() : settings.values().bind) {
-      auto address = redraft::net::parse_listen_address(word, number);
-      if (!address.ok()) return address.error();
-      addresses->push_back(std::move(address).value());
-    }
+  for (const auto& [port, addresses] :
+       {std::pair("proxy-port", &options.addresses), std::pair("tls-proxy-port", &options.tls_addresses)}) {
+    auto parsed = redraft::net::parse_listen_addresses(*settings.find("bind"), *settings.find(port));
+    if (!parsed.ok()) return parsed.error();
+    *addresses = std::move(parsed).value();
   }
   const bool has_main_port = *settings.find("redirect-mode") == "proxy";
   if (!has_main_port && options.addresses.empty() && options.tls_addresses.empty() && options.unix_socket.empty()) {
@@ -164,7 +160,7 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();
   server.use_proxy(
-      {.error = [proxy] { return proxy->error(); },
+      {.error = [proxy] { return proxy->report().error; },
        .set_mode = [proxy, &settings](auto mode) { proxy->set_mode(mode, settings.values().shutdown_grace_ms()); },
        .clients_are_leaving = [proxy] { return proxy->clients_are_leaving(); }});
   if (has_main_port) server.pass_clients_to([proxy](auto client) { proxy->take(std::move(client)); });
@@ -314,6 +310,8 @@ int main(int argc, char** argv) {
     std::fputs(redraft::tools::server_usage().c_str(), stdout);
     return 0;
   }
+  if (!arguments.empty() && arguments[0] == "proxy")
+    return redraft::proxy::run_standalone(std::span(arguments).subspan(1));
   if (const std::optional<int> status = redraft::tools::run_offline_tool(arguments)) return *status;
   if (const std::optional<int> status = redraft::tools::run_import_tool(arguments)) return *status;
   if (const std::optional<int> status = redraft::tools::run_export_tool(arguments)) return *status;
@@ -323,6 +321,10 @@ int main(int argc, char** argv) {
   auto settings = redraft::replica::Settings::from_command_line(arguments, warnings);
   if (!settings.ok()) {
     std::fprintf(stderr, "%s\n", settings.error().message.c_str());
+    return static_cast<int>(ExitStatus::kConfiguration);
+  }
+  if (settings->given("nodes")) {
+    std::fputs("'nodes' is a directive of a proxy, which is started with: redraft-server proxy --nodes ...\n", stderr);
     return static_cast<int>(ExitStatus::kConfiguration);
   }
   int status = serve(*settings, warnings);

@@ -17,25 +17,24 @@ namespace redraft::net {
 namespace {
 
 constexpr std::uint64_t kLingerCheckEvery_ms = 10;
-// How long a client must have been silent. The longer time applies once it has sent something after the half-close.
-constexpr std::uint64_t kQuietAfter_ms = 250;
-constexpr std::uint64_t kWriterQuietAfter_ms = 1000;
+constexpr std::uint64_t kQuietAfter_ms = 1000;  // without a request or a reply
 constexpr std::uint64_t kLingerMax_ms = 10'000;
 constexpr int kDiscardsPerCheck = 64;
 
 // Returns 0 for a unix socket.
-std::uint64_t time_since_input_ms(int fd) {
+std::uint64_t time_since_data_ms(int fd) {
   tcp_info info{};
   socklen_t size = sizeof(info);
-  return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_data_recv : 0;
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
+  return std::min(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }
 
 }  // namespace
 
 void LingeringSockets::add(UniqueFd socket) {
-  if (!socket.valid() || ::shutdown(socket.get(), SHUT_WR) != 0) return;
   const std::uint64_t now_ms = read_monotonic_us() / 1000;
-  const std::uint64_t silent_ms = std::min(time_since_input_ms(socket.get()), kQuietAfter_ms);
+  const std::uint64_t silent_ms = std::min(time_since_data_ms(socket.get()), kQuietAfter_ms);
+  if (::shutdown(socket.get(), SHUT_WR) != 0) return;
   sockets_.push_back({std::move(socket), now_ms + kQuietAfter_ms - silent_ms, now_ms + kLingerMax_ms});
 }
 
@@ -56,7 +55,7 @@ bool LingeringSockets::is_finished(Socket& socket, std::uint64_t now_ms) {
     const ssize_t size = ::recv(socket.fd.get(), discarded.data(), discarded.size(), MSG_DONTWAIT);
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) break;
     if (size <= 0) return true;
-    socket.quiet_at_ms = now_ms + kWriterQuietAfter_ms;
+    socket.quiet_at_ms = now_ms + kQuietAfter_ms;
   }
   if (now_ms < socket.quiet_at_ms) return now_ms >= socket.give_up_ms;
   int unacknowledged = 0;  // the half-close counts as one byte

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <memory>
 #include <optional>
+#include <sstream>
 
 #include "base/unique_fd.h"
 #include "server/net/name_lookup.h"
@@ -48,6 +49,17 @@ Result<ListenAddress> parse_listen_address(std::string_view word, std::uint16_t 
   v4->sin_port = htons(port);
   freeaddrinfo(found);
   return result;
+}
+
+Result<std::vector<ListenAddress>> parse_listen_addresses(const std::string& words, const std::string& port) {
+  std::vector<ListenAddress> addresses;
+  std::istringstream stream(port == "0" ? std::string() : words);
+  for (std::string word; stream >> word;) {
+    Result<ListenAddress> address = parse_listen_address(word, static_cast<std::uint16_t>(std::stoul(port)));
+    if (!address.ok()) return address.error();
+    addresses.push_back(std::move(address).value());
+  }
+  return addresses;
 }
 
 bool address_is_missing(int uv_error) {

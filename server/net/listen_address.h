@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
@@ -22,6 +23,9 @@ struct ListenAddress {
 
 // Names are resolved here and now, so only at start.
 [[nodiscard]] Result<ListenAddress> parse_listen_address(std::string_view word, std::uint16_t port);
+// Parses all words of such a directive. Returns no address if `port`, the text of a port's directive, is "0".
+[[nodiscard]] Result<std::vector<ListenAddress>> parse_listen_addresses(const std::string& words,
+                                                                        const std::string& port);
 
 // Errors that an optional address may have: the machine does not speak the protocol or lacks the address.
 [[nodiscard]] bool address_is_missing(int uv_error);

@@ -46,7 +46,6 @@ void Ports::share_settings() {
                         .client_auth = tls::client_auth_of(settings_),
                         .leaders_by_tls = tls::leaders_by_tls(settings_),
                         .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
-                        .election_timeout_ms = settings_.values().election_timeout_ms,
                         .maxclients = settings_.values().maxclients,
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
                         .peer_addresses = std::make_shared<HostAddresses>(peers_.known_addresses())});

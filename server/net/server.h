@@ -94,7 +94,9 @@ class Server final : public replica::Host, private ClientSink {
   void set_proxy_mode(replica::ProxyMode mode) override {
     if (proxy_) proxy_->set_mode(mode);
   }
-  bool clients_are_leaving() const override { return clients_.any_lingers() || (proxy_ && proxy_->clients_are_leaving()); }
+  bool clients_are_leaving() const override {
+    return clients_.any_lingers() || (proxy_ && proxy_->clients_are_leaving());
+  }
   void set_peers(std::span<const replica::PeerAddress> peers) override;
   bool send(replica::LinkId link, replica::Frame frame) override { return peers_.send(link, std::move(frame)); }
   std::size_t unsent_bytes(replica::LinkId link) const override { return peers_.unsent_bytes(link); }

@@ -17,7 +17,6 @@ class Host {
     // 0 if the proxy connects without TLS. Otherwise it changes whenever the certificates or the TLS settings do.
     std::uint64_t tls_version = 0;
     bool retries_writes = true;
-    std::uint64_t election_timeout_ms = 0;
   };
   // A connection that is being made. Destroying it cancels the attempt.
   class Attempt {

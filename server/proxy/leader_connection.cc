@@ -1,5 +1,6 @@
 #include "server/proxy/leader_connection.h"
 
+#include <algorithm>
 #include <exception>
 #include <utility>
 
@@ -18,6 +19,7 @@ constexpr std::uint64_t kElectionsAwaited = 3;
 // kSilenceOfHung_ms applies.
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
 constexpr std::uint64_t kSilenceOfLive_ms = 5000;
+constexpr std::uint64_t kHeartbeatsStopped_ms = 4 * multiplex::Socket::kHeartbeatInterval_ms;
 constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
 
 }  // namespace
@@ -69,7 +71,7 @@ void LeaderConnection::follow_leader() {
   proxied_.set_client_unread(client_.unread());
   if (const auto end = std::exchange(end_, std::nullopt); end && !proxied_.wants_another()) {
     if (end == multiplex::End::kLinkSilent) {
-      proxied_.lost();
+      abandon_silent_leader();
     } else {
       end == multiplex::End::kLinkBroken ? proxied_.link_broken() : proxied_.closed();
     }
@@ -87,7 +89,7 @@ void LeaderConnection::follow_leader() {
     return note_mismatch(proof->mismatch());
   }
   // If the node refused the client without naming a leader, `advance` tries again a little later.
-  const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || shard_ != kOwnShard);
+  const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || !asks_own_node());
   if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
 }
 
@@ -113,12 +115,18 @@ bool LeaderConnection::is_at_known_leader() const {
   return known && known->is_at(dial_.address());
 }
 
-// Without an address, a connection to the own shard asks this process's node, and any other tries the last known
-// leader. If an attempt fails, `advance` tries again.
+// A standalone proxy has no node that would hold a client until the election has ended, so it dials again at once.
+bool LeaderConnection::has_newer_leader() const {
+  return upstream_.is_standalone() && known_leader().value_or(KnownLeader{}).term > attempt_term_;
+}
+
+// Without an address, a connection to the shard of this process's node asks that node, and any other tries the last
+// known leader. If an attempt fails, `advance` tries again.
 void LeaderConnection::connect(const std::string& leader) {
   attempt_ms_ = now_ms_;
+  attempt_term_ = known_leader().value_or(KnownLeader{}).term;
   const bool is_own_node = upstream_.leader && upstream_.leader->is_own_node && upstream_.leader->is_at(leader);
-  if (shard_ == kOwnShard || !leader.empty()) return dial_.start(is_own_node ? "" : leader);
+  if (asks_own_node() || !leader.empty()) return dial_.start(is_own_node ? "" : leader);
   if (const std::optional<KnownLeader> known = known_leader()) dial_.start(known->address);
 }
 
@@ -152,9 +160,10 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
   if (proxied_.over()) return;
   proxied_.set_time(now_ms);
-  const Host::Settings settings = upstream_.host.settings();
-  proxied_.set_retries_writes(settings.retries_writes);
+  proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
   proxied_.send_requests();
+  if (!proxied_.is_idle()) upstream_.demand = std::max(upstream_.demand, Demand::kWaiting);
+  if (proxied_.is_stalled()) upstream_.demand = Demand::kStalled;
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // Nor does the time in which this process's node is too busy to say who leads: it may be the leader itself, even if a
   // redirect has led to its public address. It keeps the last leader of another shard when that shard has none.
@@ -162,24 +171,29 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
-  if (leader_ == nullptr && (late || (!dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms))) {
+  const bool is_due = !dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms;
+  if (leader_ == nullptr && (late || is_due || has_newer_leader())) {
     redirects_ = 0;
     if (shard_ != kOwnShard) proxied_.note_unreachable();
     connect("");
   }
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (now_ms <= leaderless_ms_ + kLeaderlessMax_ms) return;
-  if (proxied_.awaits_outcome() && now_ms <= leaderless_ms_ + kElectionsAwaited * settings.election_timeout_ms) return;
+  if (proxied_.awaits_outcome() && now_ms <= leaderless_ms_ + kElectionsAwaited * upstream_.election_timeout_ms) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
-  if (awaits_attempt_) return;
+  if (!awaits_attempt_) give_up();
+}
+
+void LeaderConnection::give_up() {
+  if (!upstream_.trouble.empty()) return proxied_.give_up("The proxy cannot use " + upstream_.trouble);
   if (!mismatch_.empty()) return proxied_.give_up(mismatch_);
   if (const std::string& why = proxied_.handshake().waiting_reason(); !why.empty()) return proxied_.give_up(why);
   proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
 }
 
 // Abandons the stream to a leader that has been replaced. A hung leader may keep sending heartbeats, so the proxy
-// learns of the replacement from its own node. That node may lag, so only a leader of a later term counts.
+// learns of the replacement from LeaderWatch. Its news may lag, so only a leader of a later term counts.
 void LeaderConnection::watch_leader() {
   const std::optional<KnownLeader> known = known_leader();
   const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.address());
@@ -190,7 +204,14 @@ void LeaderConnection::watch_leader() {
   }
   const bool alive = proxied_.transferring() || proxied_.settling();
   const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : proxied_.can_move() ? 0 : kSilenceOfHung_ms;
-  if (now_ms_ > trusted_ms_ + timeout_ms) proxied_.lost();
+  if (now_ms_ > trusted_ms_ + timeout_ms) abandon_silent_leader();
+}
+
+// If the heartbeats have stopped, the node has failed at that time, as in a crash, and a subscriber can have missed
+// only later messages. A node that still sends them may have been stuck since the subscriber's last message.
+void LeaderConnection::abandon_silent_leader() {
+  const std::uint64_t heard_ms = leader_ != nullptr ? leader_->link_heard_ms() : 0;
+  proxied_.lost(upstream_.host.now_ms() >= heard_ms + kHeartbeatsStopped_ms ? heard_ms : 0);
 }
 
 }  // namespace redraft::proxy

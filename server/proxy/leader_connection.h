@@ -51,8 +51,12 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
   [[nodiscard]] bool is_at_known_leader() const;
+  [[nodiscard]] bool asks_own_node() const { return shard_ == kOwnShard && !upstream_.is_standalone(); }
+  [[nodiscard]] bool has_newer_leader() const;
+  void give_up();
   [[nodiscard]] bool reads() const;
   void watch_leader();
+  void abandon_silent_leader();
   void connect(const std::string& leader);
   void note_mismatch(std::string_view reason);
 
@@ -65,6 +69,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   Dial dial_{upstream_.links, shard_, *this};
   std::uint64_t now_ms_ = 0;
   std::uint64_t attempt_ms_ = 0;     // when the last connection attempt began
+  std::uint64_t attempt_term_ = 0;   // of the known leader at that time
   std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects

@@ -6,21 +6,34 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "server/proxy/proxy_client.h"
 #include "server/proxy/upstream.h"
+#include "server/proxy/watch/leader_watch.h"
 
 namespace redraft::proxy {
 
-// The clients of a proxy port and its links to nodes. Sockets and time reach it only through its Host, so the simulator
+// The clients of a proxy and its links to nodes. Sockets and time reach it only through its Host, so the simulator
 // runs it too.
 class Proxy {
  public:
   static constexpr std::uint64_t kTick_ms = 100;
 
-  Proxy(Host& host, Credentials credentials) : upstream_{.host = host, .links = {host, std::move(credentials)}} {}
+  struct Report {
+    std::string error;       // why the leader cannot be reached, as a phrase to follow "the proxy", or empty
+    std::uint64_t term = 0;  // of the known leader, or 0
+    std::size_t answering_nodes = 0;
+    std::size_t clients = 0;
+    std::uint64_t accepted_clients = 0;
+    std::size_t buffered_bytes = 0;
+  };
 
-  [[nodiscard]] Upstream& upstream() { return upstream_; }
+  // A proxy with `nodes` is a standalone one. `unique` must be a random word.
+  Proxy(Host& host, Sign sign, std::string unique, std::vector<std::string> nodes)
+      : upstream_{.host = host, .links = {host, {std::move(sign), std::move(unique), !nodes.empty()}}},
+        watch_(upstream_, std::move(nodes)) {}
+
   ProxyClient& add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin);
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
   // Closes each client once the requests that have run are answered. After `grace_ms` no new request is sent.
@@ -32,14 +45,15 @@ class Proxy {
   void tick();
   // Acts on all events since the last call. Call it in each event loop iteration, outside the sockets' callbacks.
   void end_turn();
-  // Returns why the leader cannot be reached, as a phrase to follow "the proxy port", or an empty string.
-  [[nodiscard]] const std::string& error() const { return error_; }
+  [[nodiscard]] Report report() const;
 
  private:
   void advance_clients();
-  void keep_links_up();
+  void follow_cluster();
+  [[nodiscard]] std::string keep_links_up();
 
   Upstream upstream_;
+  LeaderWatch watch_;
   // By number. They are destroyed before the links.
   std::map<std::uint64_t, std::unique_ptr<ProxyClient>> clients_;
   std::uint64_t last_number_ = 0;

@@ -125,6 +125,13 @@ void ProxyClient::route_if_sharded() {
                                             upstream_.routes, ids, host.now_ms());
 }
 
+// A client must notice that it would continue with other data, so it is closed if it has used the shard.
+void ProxyClient::shard_replaced(ShardId shard) {
+  if (shard == kOwnShard) own_.proxied().shard_replaced();
+  if (const auto other = others_.find(shard); other != others_.end()) other->second->proxied().shard_replaced();
+  schedule();
+}
+
 void ProxyClient::hang_up() {
   if (router_ && !router_->half_closed()) router_->hang_up(upstream_.host.now_ms());
   if (!router_ && !own_.proxied().half_closed()) own_.proxied().hang_up();

@@ -27,6 +27,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void begin_with(std::string_view input, bool half_closed);
   // Handles timeouts and retries. Called ten times a second.
   void advance(std::uint64_t now_ms);
+  void shard_replaced(ShardId shard);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
   void process() noexcept;
   // Returns true if the proxy is dismissing this client, and can expect it to be done soon.

@@ -12,12 +12,11 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "server/net/clock.h"
 #include "server/net/doorbell.h"
 #include "server/net/entropy.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
-#include "server/proxy/leader_watch.h"
-#include "server/proxy/proxy.h"
 #include "server/proxy/socket_host.h"
 
 namespace redraft::proxy {
@@ -54,7 +53,7 @@ class ProxyPort::Thread {
   void set_mode(replica::ProxyMode mode, std::uint64_t grace_ms);
   [[nodiscard]] bool clients_are_leaving() const;
   void take(std::unique_ptr<net::PassedClient> client);
-  [[nodiscard]] std::string error() const;
+  [[nodiscard]] Report report() const;
 
  private:
   struct ModeChange {
@@ -79,12 +78,11 @@ class ProxyPort::Thread {
   net::Loop loop_;
   SocketHost host_;
   Proxy proxy_;
-  LeaderWatch leader_watch_;
   replica::ProxyMode mode_ = replica::ProxyMode::kServing;
   std::string listen_error_;  // why the listeners could not be opened again
 
   mutable std::mutex mutex_;  // guards the next four members
-  std::string error_;
+  Report report_{{}, net::read_monotonic_us()};
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
   std::optional<ModeChange> mode_change_;
   bool clients_are_leaving_ = false;
@@ -103,8 +101,7 @@ ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& set
       settings_(settings),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient),
       host_(loop_.get(), settings, options.node),
-      proxy_(host_, {options.sign, hex_number(net::random_seed())}),
-      leader_watch_(loop_.get(), proxy_.upstream(), options.node) {
+      proxy_(host_, options.sign, hex_number(net::random_seed()), options.nodes) {
   ticks_ =
       net::make_handle<uv_timer_t>(this, [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); });
   turn_end_ = net::make_handle<uv_prepare_t>(
@@ -120,21 +117,25 @@ ProxyPort::Thread::~Thread() {
 Status ProxyPort::Thread::listen() {
   if (const Status plain = listen(options_.addresses, false); !plain.ok()) return plain;
   if (const Status encrypted = listen(options_.tls_addresses, true); !encrypted.ok()) return encrypted;
+  if (options_.unix_socket.empty() && listeners_.empty() && !options_.nodes.empty()) {
+    return Error{ErrorCode::kInvalid, "Configured to not listen anywhere, exiting."};
+  }
   if (options_.unix_socket.empty()) return Done{};
   auto listener = net::Listener::unix_socket(
       loop_.get(), options_.unix_socket, options_.unix_socket_permissions, options_.backlog,
       [this](net::UniqueStream socket) { accept_here(net::take_descriptor(std::move(socket))); });
   if (!listener.ok())
-    return Error{ErrorCode::kInUse, fmt::format("Cannot listen on proxy-unixsocket: {}", listener.error().message)};
+    return Error{ErrorCode::kInUse, fmt::format("Cannot listen on {}unixsocket: {}",
+                                                options_.nodes.empty() ? "proxy-" : "", listener.error().message)};
   listeners_.push_back(std::move(listener).value());
   return Done{};
 }
 
 Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresses, bool by_tls) {
   for (const net::ListenAddress& address : addresses) {
-    auto listener = net::Listener::tcp(loop_.get(), address, options_.backlog, [this, by_tls](net::UniqueStream socket) {
-      accept(net::take_descriptor(std::move(socket)), by_tls);
-    });
+    auto listener = net::Listener::tcp(
+        loop_.get(), address, options_.backlog,
+        [this, by_tls](net::UniqueStream socket) { accept(net::take_descriptor(std::move(socket)), by_tls); });
     if (listener.ok()) {
       listeners_.push_back(std::move(listener).value());
     } else if (!address.optional || listener.error().code != ErrorCode::kNotFound) {
@@ -147,8 +148,7 @@ Status ProxyPort::Thread::listen(const std::vector<net::ListenAddress>& addresse
 bool ProxyPort::Thread::start() {
   uv_timer_start(
       ticks_.get(), [](uv_timer_t* timer) { static_cast<Thread*>(timer->data)->tick(); }, 0, Proxy::kTick_ms);
-  uv_prepare_start(turn_end_.get(),
-                   [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->end_turn(); });
+  uv_prepare_start(turn_end_.get(), [](uv_prepare_t* prepare) { static_cast<Thread*>(prepare->data)->end_turn(); });
   try {
     thread_ = std::thread([this] { uv_run(loop_.get(), UV_RUN_DEFAULT); });
   } catch (const std::system_error&) {
@@ -254,16 +254,16 @@ void ProxyPort::Thread::end_turn() {
 }
 
 void ProxyPort::Thread::tick() {
-  leader_watch_.ask();
   proxy_.tick();
   const std::lock_guard lock(mutex_);
-  error_ = at_limit() ? "has reached maxclients" : proxy_.error();
-  if (!listen_error_.empty()) error_ = listen_error_;
+  report_ = {proxy_.report(), net::read_monotonic_us()};
+  if (at_limit()) report_.error = "has reached maxclients";
+  if (!listen_error_.empty()) report_.error = listen_error_;
 }
 
-std::string ProxyPort::Thread::error() const {
+ProxyPort::Report ProxyPort::Thread::report() const {
   const std::lock_guard lock(mutex_);
-  return error_;
+  return report_;
 }
 
 Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const net::SharedSettings& settings) {
@@ -290,8 +290,8 @@ void ProxyPort::take(std::unique_ptr<net::PassedClient> client) {
   thread_->take(std::move(client));
 }
 
-std::string ProxyPort::error() const {
-  return thread_->error();
+ProxyPort::Report ProxyPort::report() const {
+  return thread_->report();
 }
 
 }  // namespace redraft::proxy

@@ -9,14 +9,14 @@
 #include "server/net/listen_address.h"
 #include "server/net/passed_client.h"
 #include "server/net/shared_settings.h"
-#include "server/proxy/link/link_proof.h"
+#include "server/proxy/proxy.h"
 #include "server/replica/proxy_mode.h"
 
 namespace redraft::proxy {
 
 // The port on which a node looks like a single plain Redis, whichever node is the leader (docs/develop/connect.md).
-// The port runs a Proxy on one thread, which talks to the nodes through sockets and shares only SharedSettings with its
-// own node.
+// The port runs a Proxy on one thread, which talks to the nodes through sockets and shares only SharedSettings with the
+// rest of its process: a node, or a standalone proxy.
 class ProxyPort {
  public:
   struct Options {
@@ -25,8 +25,10 @@ class ProxyPort {
     std::string unix_socket;  // a path; empty for no unix socket
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
-    Sign sign;         // proves to a leader that this proxy belongs to a node
-    std::string node;  // the socket name that net::Server::listen_to_proxy returned
+    Sign sign;
+    // A node sets the socket name that net::Server::listen_to_proxy returned, and a standalone proxy the addresses.
+    std::string node;
+    std::vector<std::string> nodes;
   };
   // Opens the port and starts its thread. Error messages are written for the operator. `settings` must outlive the
   // port.
@@ -43,8 +45,11 @@ class ProxyPort {
   [[nodiscard]] bool clients_are_leaving() const;
   // Takes over a client of the main port.
   void take(std::unique_ptr<net::PassedClient> client);
-  // Returns why a new client would not be served, as a phrase to follow "the proxy port", or an empty string.
-  [[nodiscard]] std::string error() const;
+  struct Report : Proxy::Report {
+    std::uint64_t time_us = 0;  // of the port's last tick, on the monotonic clock
+  };
+  // Its `error` says why a new client would not be served.
+  [[nodiscard]] Report report() const;
 
  private:
   class Thread;

@@ -33,7 +33,7 @@ sockaddr_storage with_port(sockaddr_storage address, std::uint16_t port) {
 
 Host::Settings SocketHost::settings() const {
   const net::ConnectionSettings all = settings_.get();
-  return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes, all.election_timeout_ms};
+  return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes};
 }
 
 std::uint64_t SocketHost::wall_ms() const {

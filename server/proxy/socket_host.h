@@ -19,7 +19,7 @@ namespace redraft::proxy {
 // The Host of a proxy that runs on a libuv loop.
 class SocketHost final : public Host {
  public:
-  // `node` is the name of the node's socket for its proxy (net::Listener::own_threads).
+  // `node` is the name of the node's socket for its proxy (net::Listener::own_threads), and empty without a node.
   SocketHost(uv_loop_t* loop, const net::SharedSettings& settings, std::string node)
       : loop_(loop), settings_(settings), node_(std::move(node)) {}
 

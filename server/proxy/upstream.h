@@ -14,7 +14,7 @@ namespace redraft::proxy {
 
 class ProxyClient;
 
-// The leader according to this process's node.
+// The leader according to LeaderWatch.
 struct KnownLeader {
   std::uint64_t term = 0;
   bool is_own_node = false;
@@ -26,12 +26,22 @@ struct KnownLeader {
   }
 };
 
+// How much a client depends on news of the leader. A standalone proxy asks and sends heartbeats accordingly.
+enum class Demand : std::uint8_t {
+  kIdle,
+  kWaiting,  // for a reply or a message
+  kStalled,  // it has no leader, or a reply is late
+};
+
 // The state needed to reach the leaders. It is shared by all clients of a proxy and outlives them.
 struct Upstream {
   Host& host;
   Links links;
-  std::optional<KnownLeader> leader = {};  // unset while this node knows no leader
+  std::optional<KnownLeader> leader = {};  // unset while no leader is known
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
+  Demand demand = Demand::kIdle;  // the highest of any client since the last tick
+  std::string trouble = {};       // why no node of a standalone proxy answers, as "the node at ...: reason"
+  std::uint64_t election_timeout_ms = 0;
   ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
 
@@ -45,6 +55,8 @@ struct Upstream {
   std::size_t held = 0;             // bytes buffered by all clients
   std::size_t unchecked_bytes = 0;  // by which their buffers have grown since `lacks_memory` was determined
   bool lacks_memory = false;
+
+  [[nodiscard]] bool is_standalone() const { return links.credentials().is_standalone(); }
 
   static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
   void check_memory() {

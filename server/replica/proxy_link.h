@@ -17,6 +17,8 @@ namespace redraft::replica {
 
 // The address of a connection from this process's proxy port, until the proxy has named its client's address.
 inline constexpr std::string_view kProxySocketAddress = "proxy:0";
+// Stands in a proof for the identity of a standalone proxy, which belongs to no group.
+inline constexpr std::string_view kStandaloneIdentity = "- ";
 // The error by which a node tells the proxy that it closes a client on purpose, so that the proxy does not reconnect.
 inline constexpr std::string_view kDismissed = "CLOSED by the server";
 // An empty RESP3 attribute, with which no command can begin its reply. It marks the next error as the node's own.

@@ -181,6 +181,10 @@ class Session {
   [[nodiscard]] bool is_client() const {
     return !address_.own_process && (proxy.active || address_.peer != kProxySocketAddress);
   }
+  // Returns true on the link of a standalone proxy, which is trusted no more than its clients are.
+  [[nodiscard]] bool on_standalone_link() const { return address_.link_identities.starts_with(kStandaloneIdentity); }
+  // Returns true if the client may use what a directive allows only with the value "local".
+  [[nodiscard]] bool is_local() const { return (address_.loopback || address_.unix_socket) && !on_standalone_link(); }
   // Records that the client came through a proxy port from another machine.
   void mark_remote() { address_.loopback = address_.unix_socket = false; }
   // Replaces the addresses of the proxy's connection with those of the client's own. It never makes a client local.

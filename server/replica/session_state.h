@@ -50,6 +50,8 @@ struct ProxyState {
   bool misrouted = false;
   // The client may be active on other shards, so the proxy applies the idle timeout instead of this node.
   bool sharded = false;
+  // A standalone proxy asks for the leader on this connection, which is not `active`.
+  bool watches = false;
   // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
   std::uint64_t proven_request = 0;
   std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature

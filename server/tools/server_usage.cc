@@ -26,6 +26,8 @@ constexpr std::string_view kServerUsage =
     "         --initial-cluster 1=127.0.0.1:7001@17001,2=127.0.0.1:7002@17002,3=127.0.0.1:7003@17003\n"
     "A node that joins a running cluster, through the address of any member:\n"
     "       redraft-server --port 7004 --dir node-4 --join 127.0.0.1:7001\n"
+    "A proxy beside the application, which hides the failure of any node (proxy --help has its options):\n"
+    "       redraft-server proxy --nodes 127.0.0.1:7001,127.0.0.1:7002 --port 6379\n"
     "\n"
     "redraft-admin operates a cluster. Some of its commands are also modes of this program:\n"
     "       redraft-server --import FILE... HOST:PORT   (load Redis data into a running cluster)\n"

@@ -70,6 +70,8 @@ const std::map<std::string, std::set<std::string>> kArrows = {
     {"server/proxy",
      {"base", "resp", "server/store", "server/scripting", "server/commands", "server/multiplex", "server/net",
       "server/node_link", "server/replica"}},
+    {"server/proxy/standalone",
+     {"base", "resp", "server/http", "server/net", "server/proxy", "server/replica", "server/replica/state"}},
     {"server/redis_link",
      {"base", "resp", "server/json", "server/store", "server/search", "server/commands", "server/replica",
       "server/net"}},
@@ -82,7 +84,8 @@ const std::map<std::string, std::set<std::string>> kArrows = {
       "server/scripting", "server/store", "server/tools"}},
     {"server",
      {"base", "server/replica", "server/replica/state", "server/replica/disk", "server/replica/group",
-      "server/replica/clients", "server/http", "server/net", "server/proxy", "server/redis_link", "server/tools"}},
+      "server/replica/clients", "server/http", "server/net", "server/proxy", "server/proxy/standalone",
+      "server/redis_link", "server/tools"}},
 };
 
 // The folders of server/replica/shards, and the others of them that each may include. A slot move is an attempt of the
@@ -97,12 +100,14 @@ const std::map<std::string, std::set<std::string>> kShardArrows = {
 
 // What only some modules may know of the world.
 const std::map<std::string, std::set<std::string>> kExternal = {
-    {"uv.h", {"server/net", "server/proxy"}},
+    {"uv.h", {"server/net", "server/proxy", "server/proxy/standalone"}},
     {"re2/", {"server/regex"}},
     {"microhttpd.h", {"server/http"}},
     {"thread", {"server/net", "server/http", "server/proxy", "server/redis_link", "server/tools", "server/admin"}},
     {"mutex", {"server/net", "server/proxy", "server/redis_link"}},
-    {"chrono", {"server/net", "server/node_link", "server/http", "server/redis_link", "server/tools", "server/admin"}},
+    {"chrono",
+     {"server/net", "server/proxy/standalone", "server/node_link", "server/http", "server/redis_link", "server/tools",
+      "server/admin"}},
     {"ctime", {"server/net"}},
     {"time.h", {"server/net", "server/redis_link"}},
     {"random", {"server/net"}},
@@ -110,8 +115,8 @@ const std::map<std::string, std::set<std::string>> kExternal = {
     {"sys/socket.h",
      {"server/net", "server/node_link", "server/http", "server/proxy", "server/redis_link", "server/admin"}},
     {"unistd.h",
-     {"base", "server", "server/net", "server/http", "server/proxy", "server/redis_link", "server/tools",
-      "server/admin"}},
+     {"base", "server", "server/net", "server/http", "server/proxy", "server/proxy/standalone", "server/redis_link",
+      "server/tools", "server/admin"}},
     {"google/protobuf", {"raft"}},
 };
 

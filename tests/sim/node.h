@@ -148,6 +148,15 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   // So many threads beside the main one have the clients' sockets.
   std::uint64_t io_threads = 0;
 
+  // The proxy port of this machine, if it has one.
+  class OwnProxy {
+   public:
+    virtual ~OwnProxy() = default;
+    virtual void set_mode(replica::ProxyMode mode) = 0;
+    [[nodiscard]] virtual bool clients_are_leaving() const = 0;
+  };
+  OwnProxy* own_proxy = nullptr;
+
   // This process has heard of the logical clock, or has led.
   bool knows_clock = false;
 
@@ -161,6 +170,12 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   void close_client(replica::Session& session) override;
   void pause_reading(replica::Session& session) override;
   void resume_reading(replica::Session& session) override;
+  void set_proxy_mode(replica::ProxyMode mode) override {
+    if (own_proxy != nullptr) own_proxy->set_mode(mode);
+  }
+  [[nodiscard]] bool clients_are_leaving() const override {
+    return own_proxy != nullptr && own_proxy->clients_are_leaving();
+  }
   void set_peers(std::span<const replica::PeerAddress> peers) override;
   bool send(replica::LinkId link, replica::Frame frame) override;
   [[nodiscard]] std::size_t unsent_bytes(replica::LinkId link) const override { return network_.unsent_bytes(link); }

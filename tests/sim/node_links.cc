@@ -29,10 +29,12 @@ class Node::LinkSocket final : public multiplex::Socket {
     node_.schedule_.after(kHeartbeatInterval_ms * 1000, [&node = node_, number = wire_.number] {
       if (!node.link_sockets_.contains(number)) return;
       LinkSocket& socket = *node.link_sockets_.at(number);
-      if (!node.paused()) node.to_client(socket.wire_, std::string(multiplex::kHeartbeat));
+      if (!node.paused() && !socket.heartbeats_are_paused_)
+        node.to_client(socket.wire_, std::string(multiplex::kHeartbeat));
       socket.start_heartbeats();
     });
   }
+  void pause_heartbeats(bool paused) override { heartbeats_are_paused_ = paused; }
   void read_now() override {
     if (!wire_.arrived.empty()) owner().on_data(std::exchange(wire_.arrived, {}));
     if (wire_.half_closed) owner().on_end(multiplex::End::kFinished);
@@ -43,6 +45,7 @@ class Node::LinkSocket final : public multiplex::Socket {
  private:
   Node& node_;
   Connection wire_;
+  bool heartbeats_are_paused_ = false;
 };
 
 void Node::LinkStream::on_data(std::string_view bytes) {

@@ -218,6 +218,13 @@ std::string last_error() {
 Context::Context() : id_(next_context_id()) {}
 
 Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
+  if (!options.accepts && options.cert_file.empty()) {
+    Options own = options;
+    own.cert_file = options.client_cert_file;
+    own.key_file = options.client_key_file;
+    own.key_file_pass = options.client_key_file_pass;
+    return read_for_client(own);
+  }
   if (options.cert_file.empty()) return invalid("No tls-cert-file configured!");
   if (options.key_file.empty()) return invalid("No tls-key-file configured!");
   if (options.needs_ca && options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
@@ -290,6 +297,7 @@ UniqueSsl Context::connect(const std::string& dialed_host) const {
 }
 
 std::string Context::expired(std::int64_t now_s) const {
+  if (server_ == nullptr) return {};
   std::string error = validity_error("tls-cert-file", server_certificate_, now_s);
   if (error.empty() && client_certificate_) {
     error = validity_error("tls-client-cert-file", *client_certificate_, now_s);

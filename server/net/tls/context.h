@@ -47,6 +47,7 @@ struct Options {
   std::uint32_t session_cache_size = 20480;
   std::uint32_t session_cache_timeout_s = 300;
   bool needs_ca = true;  // a CA is required, because the certificates of peers or clients will be verified
+  bool accepts = true;   // otherwise the context only opens connections, and needs no certificate of its own
 
   friend bool operator==(const Options&, const Options&) = default;
 };

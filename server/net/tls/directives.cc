@@ -50,7 +50,8 @@ Options options_of(const replica::Settings& settings) {
           .session_cache_size = number(settings, "tls-session-cache-size"),
           .session_cache_timeout_s = number(settings, "tls-session-cache-timeout"),
           .needs_ca = client_auth_of(settings) != ClientAuth::kNone || peers_by_tls(settings) ||
-                      (has_proxy(settings) && leaders_by_tls(settings))};
+                      (has_proxy(settings) && leaders_by_tls(settings)),
+          .accepts = !settings.given("nodes") || has_client_port(settings)};
 }
 
 ClientAuth client_auth_of(const replica::Settings& settings) {

@@ -29,7 +29,9 @@ std::string Handshake::full_request() const {
   const std::string waited = std::to_string(wait_ ? wait_->waited_ms : 0);
   const std::string rank = std::to_string(wait_ ? wait_->rank : 0);
   std::vector<std::string_view> words{"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE", id, waited, rank};
-  if (origin_.by_tls) words.emplace_back("1");
+  const std::string ticket = std::to_string(ticket_);
+  if (origin_.by_tls || ticket_ != 0) words.emplace_back(origin_.by_tls ? "1" : "0");
+  if (ticket_ != 0) words.emplace_back(ticket);
   return proof_ ? proof_->handshake(std::move(words)) : resp::encode_request(words);
 }
 
@@ -88,6 +90,7 @@ bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
   if (closed_on_purpose || (!kept_id && state.knows_its_id())) return false;
   if (!sends_notes_) return true;
   client_id_ = client_id;
+  ticket_ = proof_ ? 0 : take_number(rest);
   // As in Redis, a client that connected while no password was required must stay authenticated when one is set. If the
   // new leader no longer lets such a client in, the client is closed.
   const bool locked_out = needs_no_password_ && authenticated == 0 && !state.logged_in();

@@ -48,7 +48,10 @@ class Handshake {
   // still unanswered.
   [[nodiscard]] Outcome on_reply(std::string_view reply, const ConnectionState& state, bool still_waits);
   // Makes the first handshake ask for the id that the same client has on another shard.
-  void share_id(const Handshake& other) { client_id_ = other.client_id_; }
+  void share_id(const Handshake& other) {
+    client_id_ = other.client_id_;
+    ticket_ = other.ticket_;
+  }
   void abandon() { pending_ = false; }
   // Records that the leader closed the connection. If the next handshake finds the same term, the leader meant to
   // disconnect the client.
@@ -89,10 +92,11 @@ class Handshake {
   bool is_first_release_ = false;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
-  std::uint64_t protocol_ = 0;  // the last number of the reply to the handshake
+  std::uint64_t protocol_ = 0;  // the fifth number of the reply to the handshake
   std::uint64_t term_ = 0;
   std::uint64_t wall_ms_ = 0;
   std::uint64_t client_id_ = 0;
+  std::uint64_t ticket_ = 0;  // for that id; only a standalone proxy gets one
 };
 
 }  // namespace redraft::proxy

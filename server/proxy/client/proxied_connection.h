@@ -103,13 +103,18 @@ class ProxiedConnection {
   void connected(std::optional<LinkProof> proof = std::nullopt);
   [[nodiscard]] const Handshake& handshake() const { return handshake_; }
   void from_leader(std::string_view bytes);
-  // Call this when the proxy abandons the connection because the node has been silent for too long.
-  void lost();
+  // Call this when the proxy abandons the connection because the node has been silent for too long. Everything
+  // that the node had for the client at `complete_ms` has been received.
+  void lost(std::uint64_t complete_ms = 0);
   // Call this when the node has closed the connection. If that node turns out to be still the leader, it meant to
   // disconnect the client.
   void closed();
   // Call this when the link was closed or reset, which says nothing about this client.
   void link_broken();
+  // Call this when another group has taken the shard's place. Writes in flight get INDOUBT, and the connection is over.
+  void shard_replaced();
+  // Returns true if the connection has no leader, or waits for a reply for longer than usual.
+  [[nodiscard]] bool is_stalled() const;
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
   [[nodiscard]] std::string& to_leader() { return stream_.output; }

@@ -56,6 +56,7 @@ bool ProxiedConnection::awaits_shutdown() const {
 // Closing the stream withdraws a blocked pop. As after a failover, the leader then tells whether it was served first.
 void ProxiedConnection::stop() {
   stopped_ = true;
+  if (has_blocked() && planted::is(planted::Bug::kPopClosedWithoutOutcome)) over_ = true;
   if (has_blocked() && !over_) lost();
   const bool awaits_reply = !queue_.empty() || awaits_outcome() || stream_.long_reply != Stream::LongReply::kNone;
   over_ = over_ || (!awaits_reply && stream_.steps.empty());
@@ -142,11 +143,11 @@ void ProxiedConnection::closed() {
 }
 
 void ProxiedConnection::link_broken() {
-  last_input_ms_ = now_ms_;  // everything that the node sent has been received
-  lost();
+  lost(now_ms_);
 }
 
-void ProxiedConnection::lost() {
+void ProxiedConnection::lost(std::uint64_t complete_ms) {
+  last_input_ms_ = std::max(last_input_ms_, complete_ms);
   if (ends_with_leader()) {
     over_ = true;
     return;
@@ -161,6 +162,18 @@ void ProxiedConnection::lost() {
     if (session_.active() && !request.queued && request.command->where == kForward) request.reply = kInDoubt;
   }
   leave_leader();
+}
+
+void ProxiedConnection::shard_replaced() {
+  if (handshake_.term() == 0 || planted::is(planted::Bug::kResentAfterRestore)) return;
+  if (!over_) lost();
+  if (!over_) answer_abandoned();
+  over_ = true;
+}
+
+bool ProxiedConnection::is_stalled() const {
+  if (!open() || !stream_.steps.empty() || awaits_router()) return true;
+  return !queue_.empty() && !oldest_may_block() && now_ms_ >= oldest_.since_ms + kUsualReplyMax_ms;
 }
 
 // Ends the connection to the node.

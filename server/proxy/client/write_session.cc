@@ -25,8 +25,14 @@ constexpr std::size_t kBytesPerReply = 32;
 
 std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  return resp::encode_request({"CLIENT", "PROXIED", "SESSION", wanted_ ? "2" : "0", std::to_string(term_),
-                               std::to_string(connection_), misrouted ? "1" : "0"});
+  return with_ticket({"CLIENT", "PROXIED", "SESSION", wanted_ ? "2" : "0", std::to_string(term_),
+                      std::to_string(connection_), misrouted ? "1" : "0"});
+}
+
+std::string WriteSession::with_ticket(std::vector<std::string_view> words) const {
+  const std::string ticket = std::to_string(ticket_);
+  if (ticket_ != 0) words.emplace_back(ticket);
+  return resp::encode_request(words);
 }
 
 void WriteSession::on_step_reply(std::string_view reply) {
@@ -36,6 +42,7 @@ void WriteSession::on_step_reply(std::string_view reply) {
   began_ = answered_ = take_number(reply);
   leader_renames_ = take_number(reply) != 0;
   leader_defers_ = take_number(reply) != 0;
+  ticket_ = take_number(reply);
   active_ = term_ != 0 && offered_;
   new_read_ = write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
 }
@@ -47,7 +54,7 @@ void WriteSession::deferred() {
 }
 
 std::string WriteSession::outcome_request() const {
-  return resp::encode_request(
+  return with_ticket(
       {"CLIENT", "PROXIED", "OUTCOME", std::to_string(term_), std::to_string(connection_), std::to_string(answered_)});
 }
 

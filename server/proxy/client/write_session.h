@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "server/commands/command.h"
 #include "server/proxy/client/connection_state.h"
@@ -74,6 +75,8 @@ class WriteSession {
   [[nodiscard]] bool awaits_stored_reply() const;
 
  private:
+  [[nodiscard]] std::string with_ticket(std::vector<std::string_view> words) const;
+
   bool wanted_ = true;
   bool offered_ = false;
   bool active_ = false;
@@ -83,6 +86,7 @@ class WriteSession {
   bool paused_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one
   std::uint64_t connection_ = 0;
+  std::uint64_t ticket_ = 0;  // for that session; only a standalone proxy gets one
 
   // The numbers of requests.
   std::uint64_t began_ = 0;  // the last one before the session

@@ -1,19 +1,15 @@
 #include "server/proxy/link/link.h"
 
 #include <utility>
-
-#include "resp/request.h"
+#include <vector>
 
 namespace redraft::proxy {
 namespace {
 
-constexpr std::uint64_t kLinkConnectMax_ms = 1000;
-constexpr std::uint64_t kLinkProofMax_ms = 2000;
 constexpr std::uint64_t kKeepUpEvery_ms = 2000;
 constexpr std::uint64_t kOlderReleaseKnown_ms = 1000;  // the node may be upgraded at any time
 constexpr std::uint64_t kUnneededMax_ms = 60'000;
 constexpr std::size_t kIdleHandshakesMax = 64;
-constexpr std::size_t kProofReplyMax = 4096;
 
 }  // namespace
 
@@ -34,7 +30,7 @@ void Link::step() {
     enter(State::kDown);
   }
   if (state_ == State::kDown && !waiters_.empty()) connect();
-  if (state_ == State::kProving) prove();
+  if (opening_) continue_opening();
   if (streams_ != nullptr) streams_->deliver();
   while (admits_idle_waiter()) waiters_.front()->proceed();
 }
@@ -52,13 +48,12 @@ bool Link::has_work() const {
   return admits_idle_waiter() || (state() == State::kDown && !waiters_.empty());
 }
 
-bool Link::advance() {
+bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause) {
   const std::uint64_t now_ms = host_.now_ms();
   const std::uint64_t age_ms = now_ms - entered_ms_.value_or(now_ms);
-  if (state_ == State::kConnecting && age_ms > kLinkConnectMax_ms) fail({"cannot connect"});
-  if (state_ == State::kProving && age_ms > kLinkProofMax_ms && !address_.empty()) fail({"no reply in time"});
   if (state_ == State::kOlderRelease && age_ms > kOlderReleaseKnown_ms && waiters_.empty()) enter(State::kDown);
-  if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, host_.settings().election_timeout_ms);
+  if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, election_timeout_ms);
+  if (streams_ != nullptr) streams_->note_need(!may_pause);
   const bool has_streams = streams_ != nullptr && streams_->stream_count() > 0;
   if (has_streams || !waiters_.empty() || idle_handshakes_ > 0) needed_ms_ = now_ms;
   return now_ms <= needed_ms_ + kUnneededMax_ms;
@@ -68,8 +63,7 @@ bool Link::advance() {
 void Link::enter(State state) {
   state_ = state;
   entered_ms_ = host_.now_ms();
-  attempt_.reset();
-  socket_.reset();
+  opening_.reset();
   if (state != State::kOpen) streams_.reset();
   if (!is_ready()) return;
   failure_ = {};
@@ -87,59 +81,26 @@ void Link::fail(Failure failure) {
 }
 
 void Link::connect() {
-  enter(State::kConnecting);
-  if (address_.empty()) return connected(host_.connect_to_own_node());
-  attempt_ = host_.connect(address_, [this](auto socket) { connected(std::move(socket)); });
-  if (attempt_ == nullptr) connected(nullptr);
+  enter(State::kOpening);
+  opening_.emplace(host_, address_, address_.empty() ? std::nullopt : credentials_.proof_for(shard_),
+                   std::vector<std::string>{"LINK", name_});
 }
 
-// ---- The proof
-
-void Link::connected(std::unique_ptr<multiplex::Socket> socket) {
-  proof_ = address_.empty() ? std::nullopt : credentials_.proof_for(shard_);
-  if (socket == nullptr || (!proof_ && !address_.empty())) return fail({"cannot connect"});
-  enter(State::kProving);
-  request_ =
-      proof_ ? LinkProof::challenge_request(true) : resp::encode_request({"CLIENT", "PROXIED", "LOCAL", "LINK", name_});
-  reply_.clear();
-  has_closed_ = false;
-  socket_ = std::move(socket);
-  socket_->set_owner(*this);
-  socket_->read(true);
-}
-
-void Link::prove() {
-  if (const std::size_t end = reply_.find('\n'); end != std::string::npos) {
-    const std::string reply = reply_.substr(0, end + 1);
-    reply_.erase(0, end + 1);
-    take_reply(reply);
-  } else if (has_closed_ || reply_.size() > kProofReplyMax) {
-    const std::string tls_error = socket_->tls_error();
-    fail({tls_error.empty() ? "the connection was closed" : "TLS: " + tls_error});
+void Link::continue_opening() {
+  switch (opening_->step()) {
+    case Opening::State::kConnecting:
+    case Opening::State::kProving:
+      return;
+    case Opening::State::kFailed:
+      if (!opening_->failure().mismatch.empty()) credentials_.note_mismatch(*opening_->proof(), address_);
+      return fail(opening_->failure());
+    case Opening::State::kOlderRelease:
+      return enter(State::kOlderRelease);
+    case Opening::State::kProven:
+      streams_ = std::make_unique<multiplex::Multiplexer>(opening_->take_socket(), opening_->take_input());
+      if (!address_.empty()) streams_->socket().start_heartbeats();
+      return enter(State::kOpen);
   }
-  if (state_ == State::kProving) socket_->write(request_);
-}
-
-void Link::take_reply(const std::string& reply) {
-  using Verdict = LinkProof::Verdict;
-  const bool is_challenge = proof_ && proof_->awaits_challenge();
-  Verdict verdict = Verdict::kPassed;
-  if (proof_) verdict = is_challenge ? proof_->on_challenge_reply(reply) : proof_->on_handshake_reply(reply);
-  if (verdict == Verdict::kMismatch) {
-    credentials_.note_mismatch(*proof_, address_);
-    return fail({.reason = "it " + std::string(proof_->mismatch()), .mismatch = proof_->mismatch()});
-  }
-  if (reply.starts_with("-DENIED ")) return fail({"it is in protected mode", reply});
-  if (reply.starts_with("-ERR max number of clients")) return fail({"it has reached maxclients", reply});
-  if (is_challenge && !proof_->offers_link()) return enter(State::kOlderRelease);
-  if (is_challenge) {
-    request_ = proof_->handshake({"CLIENT", "PROXIED", "LOCAL", "LINK", name_});
-    return;
-  }
-  if (verdict != Verdict::kPassed || !reply.starts_with("+LINK")) return fail({"it refuses the link"});
-  streams_ = std::make_unique<multiplex::Multiplexer>(std::move(socket_), std::move(reply_));
-  if (!address_.empty()) streams_->socket().start_heartbeats();
-  enter(State::kOpen);
 }
 
 }  // namespace redraft::proxy

@@ -11,18 +11,17 @@
 
 #include "server/multiplex/multiplexer.h"
 #include "server/proxy/host.h"
-#include "server/proxy/link/link_proof.h"
+#include "server/proxy/link/opening.h"
 
 namespace redraft::proxy {
 
 // The proxy's end of its link to one node (docs/internals/proxy-protocol.md#opening-a-link). The class connects and
 // proves the link whenever a client needs it, and decides in which order the waiting clients get their streams.
-class Link final : private multiplex::ByteStream::Owner {
+class Link {
  public:
   enum class State : std::uint8_t {
     kDown,
-    kConnecting,
-    kProving,
+    kOpening,
     kOpen,
     kOlderRelease,  // the node knows no links, so each client needs a connection of its own
   };
@@ -35,12 +34,7 @@ class Link final : private multiplex::ByteStream::Owner {
     virtual void proceed() = 0;
   };
   using Place = std::list<Waiter*>::iterator;
-  // Why the last attempt has failed. All fields are empty if it has not.
-  struct Failure {
-    std::string reason;
-    std::string rejection = {};      // the error with which the node has refused the connection
-    std::string_view mismatch = {};  // as in LinkProof
-  };
+  using Failure = Opening::Failure;
 
   // An empty `address` is that of this process's node. `name` tells the node which earlier link this one replaces.
   Link(Host& host, Credentials& credentials, store::ShardId shard, std::string address, std::string name)
@@ -49,7 +43,10 @@ class Link final : private multiplex::ByteStream::Owner {
   [[nodiscard]] State state() const { return streams_ != nullptr && streams_->ended() ? State::kDown : state_; }
   [[nodiscard]] bool is_ready() const { return state() == State::kOpen || state() == State::kOlderRelease; }
   // Returns true if the node is there, even if it is too busy to answer.
-  [[nodiscard]] bool reaches_node() const { return is_ready() || (state_ == State::kProving && !was_silent_); }
+  [[nodiscard]] bool reaches_node() const {
+    return is_ready() || (opening_ && opening_->state() == Opening::State::kProving && !was_silent_);
+  }
+  // Returns why the last attempt has failed. All fields are empty if it has not.
   [[nodiscard]] const Failure& failure() const { return failure_; }
 
   [[nodiscard]] Place join(Waiter& waiter);
@@ -66,19 +63,13 @@ class Link final : private multiplex::ByteStream::Owner {
   void step();
   void flush();
   [[nodiscard]] bool has_work() const;
-  // Handles timeouts. Returns false if the link has not been needed for a while.
-  [[nodiscard]] bool advance();
+  // Handles timeouts. Returns false if the link has not been needed for a while. `may_pause` lets the heartbeats pause.
+  [[nodiscard]] bool advance(std::uint64_t election_timeout_ms, bool may_pause);
 
  private:
-  void on_data(std::string_view bytes) override { reply_.append(bytes); }
-  void on_end(multiplex::End) override { has_closed_ = true; }
-  void on_written() override {}
-
   void enter(State state);
   void connect();
-  void connected(std::unique_ptr<multiplex::Socket> socket);
-  void prove();
-  void take_reply(const std::string& reply);
+  void continue_opening();
   void fail(Failure failure);
   [[nodiscard]] bool admits_idle_waiter() const;
 
@@ -94,15 +85,8 @@ class Link final : private multiplex::ByteStream::Owner {
   Failure failure_;
   bool was_silent_ = false;  // the last open link has ended in silence
 
-  std::unique_ptr<Host::Attempt> attempt_;
-  // While the link is being proven.
-  std::unique_ptr<multiplex::Socket> socket_;
-  std::optional<LinkProof> proof_;
-  std::string request_;
-  std::string reply_;
-  bool has_closed_ = false;
-  // While it is open.
-  std::unique_ptr<multiplex::Multiplexer> streams_;
+  std::optional<Opening> opening_;                   // while it is kOpening
+  std::unique_ptr<multiplex::Multiplexer> streams_;  // while it is kOpen
 
   std::list<Waiter*> waiters_;
   std::size_t idle_handshakes_ = 0;

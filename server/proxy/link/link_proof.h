@@ -15,7 +15,7 @@
 
 namespace redraft::proxy {
 
-// Returns the signature of a text with the cluster-secret.
+// Returns the signature of a text with the cluster-secret, or in a standalone proxy with the proxy-secret.
 using Sign = std::function<std::string(std::string_view text)>;
 
 // The proxy's side of the exchange in which it and another node prove their cluster and shard to each other, on one
@@ -29,11 +29,18 @@ class LinkProof {
     kMismatch,  // the node is not the expected one
   };
 
+  // Stands for the identity of a standalone proxy, and for the one that it expects before it knows any.
+  static constexpr std::string_view kNoIdentity = "-";
+
   // `from` and `to` are identities. A node may leave out the proof if its release supports at least `level`, but
   // predates the proof. `sign` must outlive this object.
   LinkProof(const Sign& sign, const std::string& nonce, const std::string& from, const std::string& to,
             std::uint64_t level)
-      : sign_(&sign), claim_(nonce + ' ' + from + ' ' + to), to_(to), level_(level) {}
+      : sign_(&sign),
+        claim_(nonce + ' ' + from + ' ' + to),
+        to_(to),
+        level_(level),
+        is_standalone_(from == kNoIdentity) {}
 
   [[nodiscard]] static std::string challenge_request(bool local);
   [[nodiscard]] bool awaits_challenge() const { return awaits_challenge_; }
@@ -44,6 +51,7 @@ class LinkProof {
   [[nodiscard]] std::string handshake(std::vector<std::string_view> words) const;
   [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
 
+  [[nodiscard]] bool is_standalone() const { return is_standalone_; }
   [[nodiscard]] const std::string& expected() const { return to_; }
   // Returns the reason for kMismatch, as a phrase whose subject is the node. It is empty if there was none.
   [[nodiscard]] std::string_view mismatch() const { return mismatch_; }
@@ -56,20 +64,28 @@ class LinkProof {
   std::string claim_;
   std::string to_;
   std::uint64_t level_;
+  bool is_standalone_;
   bool awaits_challenge_ = true;
   bool offers_link_ = false;
   std::string challenge_;  // empty if the node runs an older release
   std::string_view mismatch_;
 };
 
-// Holds the signing function and the shards' identities, from which a proxy port makes a proof for each connection.
+// Holds the signing function and the shards' identities, from which a proxy makes a proof for each connection.
 class Credentials {
  public:
   // `unique` must be a random word, from which the nonces are made.
-  Credentials(Sign sign, std::string unique) : sign_(std::move(sign)), unique_(std::move(unique)) {}
+  Credentials(Sign sign, std::string unique, bool is_standalone = false)
+      : sign_(std::move(sign)), unique_(std::move(unique)), is_standalone_(is_standalone) {}
 
-  // Replaces the identities by those in a reply to CLIENT PROXIED IDENTITIES.
-  void update(std::string_view text);
+  // Returns the group of the first identity in a list, which is that of the node that has made the list.
+  [[nodiscard]] static std::string_view group_in(std::string_view identities);
+  // Replaces the identities by the list in a reply to CLIENT PROXIED VIEW. Returns the shards for which another group
+  // has taken the place of the last known one.
+  std::vector<store::ShardId> update(std::string_view text);
+  [[nodiscard]] bool is_standalone() const { return is_standalone_; }
+  // Returns the proof with which a standalone proxy asks any node for its view.
+  [[nodiscard]] LinkProof proof_for_any_node();
   // Returns the proof for a new connection to a node of this shard, where 0 is the proxy's own. Returns nothing if the
   // shard's identity is not known yet.
   [[nodiscard]] std::optional<LinkProof> proof_for(store::ShardId shard);
@@ -80,7 +96,7 @@ class Credentials {
   // The expected identity, the address and the reason of a mismatch.
   using Mismatch = std::array<std::string, 3>;
   void note_mismatch(const LinkProof& proof, const std::string& address) {
-    mismatches_.insert({proof.expected(), address, std::string(proof.mismatch())});
+    if (!is_standalone_) mismatches_.insert({proof.expected(), address, std::string(proof.mismatch())});
   }
   // Returns those that this process's node has yet to be told of.
   [[nodiscard]] std::set<Mismatch> take_mismatches() { return std::exchange(mismatches_, {}); }
@@ -91,10 +107,15 @@ class Credentials {
     std::uint64_t level = 0;
   };
 
+  [[nodiscard]] std::string own_identity() const;
+  [[nodiscard]] std::string next_nonce() { return unique_ + '-' + std::to_string(++nonces_); }
+
   Sign sign_;
   std::string unique_;
+  bool is_standalone_;
   std::uint64_t nonces_ = 0;
   std::map<store::ShardId, Identity> identities_;
+  std::map<store::ShardId, std::string> groups_;  // also of the shards that the last list lacks
   std::set<Mismatch> mismatches_;
 };
 

@@ -24,9 +24,9 @@ bool Links::has_work() const {
   return std::ranges::any_of(by_name_, [](const auto& entry) { return entry.second.has_work(); });
 }
 
-void Links::advance() {
+void Links::advance(std::uint64_t election_timeout_ms, bool may_pause) {
   for (auto entry = by_name_.begin(); entry != by_name_.end();) {
-    entry = entry->second.advance() ? std::next(entry) : by_name_.erase(entry);
+    entry = entry->second.advance(election_timeout_ms, may_pause) ? std::next(entry) : by_name_.erase(entry);
   }
 }
 

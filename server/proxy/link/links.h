@@ -17,6 +17,7 @@ class Links {
 
   [[nodiscard]] Host& host() { return host_; }
   [[nodiscard]] Credentials& credentials() { return credentials_; }
+  [[nodiscard]] const Credentials& credentials() const { return credentials_; }
   // Returns the link to the node at `address`, which is expected to be in `shard`.
   [[nodiscard]] Link& to(store::ShardId shard, const std::string& address);
 
@@ -24,7 +25,7 @@ class Links {
   void step();
   void flush();
   [[nodiscard]] bool has_work() const;
-  void advance();
+  void advance(std::uint64_t election_timeout_ms, bool may_pause);
 
  private:
   Host& host_;

@@ -19,7 +19,7 @@ void ShardDirectory::update(std::string_view text) {
   orders_across_shards_ = take_word(text) == "all";
   retries_writes_ = take_word(text) == "yes";
   idle_timeout_ms_ = take_number(text) * 1000;
-  for (std::uint64_t left = take_number(text); left > 0; --left) {
+  for (std::uint64_t left = take_number(text); left > 0 && !text.empty(); --left) {
     Leader& leader = others_[next_shard()];
     leader.term = take_number(text);
     leader.address = take_word(text);

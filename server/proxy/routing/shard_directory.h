@@ -12,10 +12,11 @@ namespace redraft::proxy {
 
 using store::ShardId;
 
-// The proxy uses this number for the shard of its own node, and for slots whose owner it does not know.
+// The proxy uses this number for the shard of its own node, or in a standalone proxy for the home shard, and for slots
+// whose owner it does not know.
 inline constexpr ShardId kOwnShard = 0;
 
-// What a proxy port knows about the cluster's shards. Its node reports it ten times a second. The owners of slots are
+// What a proxy knows about the cluster's shards, from LeaderWatch. The owners of slots are
 // only hints: a leader refuses a request that belongs to another shard.
 class ShardDirectory {
  public:
@@ -27,7 +28,7 @@ class ShardDirectory {
     std::string address;  // host:port
   };
 
-  // Replaces the routes by those in a reply to CLIENT PROXIED SHARDS. An empty text means that there is one shard.
+  // Replaces the routes by those in a reply to CLIENT PROXIED VIEW. An empty text means that there is one shard.
   void update(std::string_view text);
   // Records what a leader has said about a slot, until the next update. Returns the owner as `owner_of` would.
   ShardId learn(std::uint32_t slot, ShardId owner);

@@ -54,27 +54,24 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 
 ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
                                const Events& events, Closer& closer, ReadyQueue& ready)
-    : settings_(services.settings),
-      shard_network_(shard_network),
-      group_(services.group),
-      peers_(services.peers),
+    : group_(services.group),
       now_(services.now),
       sessions_(services.sessions),
       pushes_(pushes),
       events_(events),
       closer_(closer),
       ready_(ready),
-      proofs_(services, shard_network) {}
+      proofs_(services, shard_network),
+      view_(services, shard_network, proofs_) {}
 
 // ---- CLIENT PROXIED
 
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
-  if (!session.proxy.active && session.address().peer == kProxySocketAddress)
-    return serve_own_port(session, arguments, reply);
+  if (!session.proxy.active && (session.proxy.watches || session.address().peer == kProxySocketAddress))
+    return serve_watcher(session, arguments, reply);
   if (!session.proxy.active || arguments[2] == "REFUSED") return reply.error(kOnlyForProxies);
-  const bool introduces =
-      (arguments[2] == "ADDRESS" && arguments.size() == 5) || (arguments[2] == "SHARED" && arguments.size() == 3);
-  if (introduces) return introduce(session, arguments, reply);
+  const bool shares = arguments[2] == "SHARED" && arguments.size() == 3 && !session.on_standalone_link();
+  if (shares || (arguments[2] == "ADDRESS" && arguments.size() == 5)) return introduce(session, arguments, reply);
   std::vector<std::uint64_t> numbers;
   for (const std::string_view text : ProxyProofs::without_proof(arguments).subspan(3)) {
     const std::optional<std::uint64_t> number = resp::parse_uint64(text);
@@ -86,7 +83,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   };
   if (session.proxy.link == nullptr) {
     if (is("local", 0) || is("remote", 0)) return accept_basic_handshake(session, reply);
-    const bool is_handshake = is("local", 3) || is("remote", 3) || is("local", 4) || is("remote", 4);
+    const bool is_handshake =
+        numbers.size() >= 3 && numbers.size() <= 5 && (is("local", numbers.size()) || is("remote", numbers.size()));
     if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
   } else if (is("resume", 0)) {
     session.proxy.misrouted = false;
@@ -114,15 +112,18 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
 
 // Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
 // has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS. The last number of the reply is 1 for a release with ADDRESS, SHARED, FOR and
-// sessions, 2 if it also has WATCHES, and 3 on a link. This node's signature follows if the proxy has sent a proof.
+// is 1 if the client uses TLS, and a fifth is the ticket for its id. The fifth number of the reply is 1 for a release
+// with ADDRESS, SHARED, FOR and sessions, 2 if it also has WATCHES, and 3 on a link. This node's signature follows if
+// the proxy has sent a proof, and the ticket if it is a standalone one.
 void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
   const std::uint64_t term = group_.raft()->term().value;
   ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
   link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
+  const auto ticket = [&] { return proofs_.ticket_for(session, "client " + std::to_string(link.client_id)); };
   if (link.client_id == 0 || planted::is(planted::Bug::kRequestAfterSessionEnd)) {
     link.client_id = new_client_id();
-  } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr) {
+  } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr ||
+             (numbers.size() > 4 ? numbers[4] : 0) != ticket()) {
     return reply.error("ERR The client id is not available");
   } else {
     link.inherited_index = group_.raft()->last_index().value;
@@ -134,9 +135,11 @@ void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> 
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
-  reply.simple(fmt::format("{} {} {} {} {}{}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
-                           session.address().on_link ? 3 : 2, signature ? ' ' + *signature : ""));
+  std::string text = fmt::format("{} {} {} {} {}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
+                                 session.address().on_link ? 3 : 2);
+  if (const auto signature = std::move(session.proxy.proof)) text += ' ' + *signature;
+  if (session.on_standalone_link()) text += ' ' + std::to_string(ticket());
+  reply.simple(text);
   if (transferring_) note(session, {"transfer"});
 }
 
@@ -155,18 +158,21 @@ void ProxiedClients::introduce(Session& session, Arguments arguments, resp::Writ
   }
   if (arguments.size() == 3) {
     session.proxy.readers = std::make_unique<SharedReaders>();
+  } else if (session.on_standalone_link()) {  // the host stays that of the proxy, which may not name another
+    const ClientAddress link = session.address();
+    const std::uint64_t port = resp::parse_uint64(arguments[3].substr(arguments[3].rfind(':') + 1)).value_or(0);
+    session.set_client_address(link.peer.substr(0, link.peer.rfind(':') + 1) + std::to_string(port), link.local);
   } else {
     session.set_client_address(arguments[3], arguments[4]);
   }
   reply.ok();
 }
 
-// Handles the forms with which this process's proxy port follows the cluster.
-void ProxiedClients::serve_own_port(const Session& session, Arguments arguments, resp::Writer& reply) {
-  if (arguments[2] == "LEADER") return name_leader(session, reply);
-  if (arguments[2] == "SHARDS") return describe_shards(session, reply);
-  if (arguments[2] == "IDENTITIES") return proofs_.list_identities(reply);
-  if (arguments[2] != "MISMATCH" || arguments.size() != 6) return reply.error("ERR syntax error");
+// Handles the forms with which a proxy follows the cluster. Only the proxy port of this process may report a mismatch.
+void ProxiedClients::serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply) {
+  if (arguments[2] == "VIEW") return view_.describe(session, reply);
+  if (arguments[2] != "MISMATCH" || arguments.size() != 6 || session.proxy.watches)
+    return reply.error("ERR syntax error");
   proofs_.note_mismatch(arguments[3], arguments[4], arguments[5]);
   reply.ok();
 }
@@ -191,50 +197,6 @@ std::uint64_t ProxiedClients::new_client_id() {
   next_client_id_ = std::max(next_client_id_, base + (group_.raft()->term().value << 32));
   while (sessions_.find_client(next_client_id_) != nullptr) next_client_id_ += stride;
   return std::exchange(next_client_id_, next_client_id_ + stride);
-}
-
-// Handles CLIENT PROXIED SHARDS. The reply is null without other shards. Otherwise it is a line of words: this shard,
-// the home shard, proxy-pipeline-order, whether writes get ids, timeout and the number of shards; then each shard's
-// number, term and leader; then the last slot and the owner of each run of slots.
-void ProxiedClients::describe_shards(const Session& session, resp::Writer& reply) const {
-  const store::Store* const store = group_.state().store();
-  if (store == nullptr || !store->shards().several) return reply.null();
-  const store::ShardState& state = store->shards();
-  const std::vector<ShardId> shards = shard_network_.shards();
-  const bool lacks_sessions = group_.state().applied_level() < commands::kFourthLevel || proofs_.expects_old_proxies();
-  const bool gives_ids = lacks_sessions && *settings_.find("proxy-retry-writes") == "yes";
-  std::string text =
-      fmt::format("{} {} {} {} {} {}", state.self, shard_network_.home(), *settings_.find("proxy-pipeline-order"),
-                  gives_ids ? "yes" : "no", settings_.values().timeout_s, shards.size());
-  for (const ShardId shard : shards) {
-    const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
-    const std::uint16_t port = session.address().tls && leader.tls_port != 0 ? leader.tls_port : leader.port;
-    text += fmt::format(" {} {} {}:{}", shard, leader.term, leader.host, port);
-  }
-  const auto owner_of = [&](std::uint32_t slot) {
-    return state.slots.serves(slot) ? state.self : state.slots.at(slot).owner;
-  };
-  for (std::uint32_t slot = 0; slot < store::kSlotCount; ++slot) {
-    if (slot + 1 == store::kSlotCount || owner_of(slot + 1) != owner_of(slot)) {
-      text += fmt::format(" {} {}", slot, owner_of(slot));
-    }
-  }
-  reply.bulk(text);
-}
-
-// Handles CLIENT PROXIED LEADER, which any node answers at once. The reply holds the term, 1 or 0 for whether this node
-// is the leader, and the leader's address. It is null if no leader is known.
-void ProxiedClients::name_leader(const Session& session, resp::Writer& reply) const {
-  if (!group_.leading() && !group_.leader_known()) return reply.null();
-  reply.simple(std::to_string(group_.raft()->term().value) + (group_.leading() ? " 1 " : " 0 ") +
-               leader_address(session));
-}
-
-std::string ProxiedClients::leader_address(const Session& session) const {
-  const std::optional<MemberAddress> leader = group_.leader_address();
-  if (!leader) return {};
-  const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
-  return leader->host + ':' + std::to_string(session.address().tls && tls_port != 0 ? tls_port : leader->port);
 }
 
 // Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. The first
@@ -337,7 +299,7 @@ void ProxiedClients::turn() {
   must_name_successor_ = false;
   moves_until_us_ = now_.monotonic_us + kMovesMax_us;
   for (const auto& [id, session] : sessions_.linked()) {
-    note(*session, {"moved", group_.removed() ? std::string() : leader_address(*session)});
+    note(*session, {"moved", group_.removed() ? std::string() : view_.leader_address(*session)});
   }
 }
 

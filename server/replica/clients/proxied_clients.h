@@ -10,6 +10,7 @@
 #include "resp/writer.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
+#include "server/replica/clients/cluster_view.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/proxy_proofs.h"
 #include "server/replica/clients/ready_queue.h"
@@ -67,20 +68,14 @@ class ProxiedClients {
   void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
   void accept_basic_handshake(Session& session, resp::Writer& reply) const;
   static void introduce(Session& session, Arguments arguments, resp::Writer& reply);
-  void serve_own_port(const Session& session, Arguments arguments, resp::Writer& reply);
+  void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
   [[nodiscard]] std::uint64_t new_client_id();
-  void describe_shards(const Session& session, resp::Writer& reply) const;
-  void name_leader(const Session& session, resp::Writer& reply) const;
   [[nodiscard]] bool missed_messages(const Session& session, std::span<const std::uint64_t> numbers);
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
-  [[nodiscard]] std::string leader_address(const Session& session) const;
   void note(Session& session, std::initializer_list<std::string_view> words);
   void release();
 
-  const Settings& settings_;
-  const ShardNetwork& shard_network_;
   Group& group_;
-  Peers& peers_;
   const Time& now_;
   Sessions& sessions_;
   Pushes& pushes_;
@@ -88,6 +83,7 @@ class ProxiedClients {
   Closer& closer_;
   ReadyQueue& ready_;
   ProxyProofs proofs_;
+  ClusterView view_;
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
 

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <memory>
 #include <utility>
 
 #include "base/hex.h"
 #include "base/planted.h"
 #include "resp/number.h"
-#include "server/commands/feature_level.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/state/password_hash.h"
 
@@ -22,12 +22,17 @@ constexpr std::string_view kNotAProxyError =
     "CLUSTERDOWN Only the proxy port of a node of this cluster may open a proxied connection";
 constexpr std::string_view kWrongGroupError = "WRONGNODE group";
 constexpr std::string_view kWrongSecretError = "WRONGNODE secret";
+constexpr std::string_view kWrongLevelError = "WRONGNODE level";
 
 // The proof is PROOF, "nonce from to" and the signature. A request before AUTH may have only ten words.
 constexpr std::size_t kProofWords = 3;
 
 std::string_view identities_in(ProxyProofs::Arguments proof) {
   return proof[1].substr(proof[1].find(' ') + 1);
+}
+
+bool is_of_standalone_proxy(ProxyProofs::Arguments proof) {
+  return !proof.empty() && identities_in(proof).starts_with(kStandaloneIdentity);
 }
 
 // An identity is written "shard:cluster:group".
@@ -73,11 +78,15 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
   const bool is_own_proxy = session.address().peer == kProxySocketAddress;
   const bool is_proven = has_proof || is_own_proxy || session.address().on_link;
   const bool asks_for_link = without_proof(arguments).size() == 5 && arguments[3] == "LINK";
+  const bool asks_to_watch = without_proof(arguments).size() == 4 && arguments[3] == "WATCH";
+  // A standalone proxy's clients must be on its link, because that limits what it may do.
+  const bool is_allowed = is_of_standalone_proxy(proof) ? asks_for_link || asks_to_watch : !asks_to_watch;
   std::string_view error;
-  if (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty())) {
+  if (!is_allowed || (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
     error = kNotAProxyError;
   } else if (has_proof) {
     error = check_proof(session, proof);
+    if (error.empty() && asks_to_watch && lacks_level(commands::kFifthLevel)) error = kWrongLevelError;
   } else if (!session.address().link_identities.empty()) {
     // Either shard may have left the cluster since the link was proven.
     if (!check_identities(session.address().link_identities).empty()) error = kNotAProxyError;
@@ -91,6 +100,13 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
   }
   if (asks_for_link) {
     accept_link(session, {std::string(arguments[4]), std::string(has_proof ? identities_in(proof) : "")});
+    return true;
+  }
+  if (asks_to_watch) {
+    session.proxy.watches = true;
+    session.name = "redraft-proxy";
+    const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
+    output_.answer(session, [&](resp::Writer& reply) { reply.simple("WATCH " + *signature); });
     return true;
   }
   session.proxy.active = true;
@@ -111,11 +127,13 @@ void ProxyProofs::accept_link(Session& session, LinkRequest request) {
 // client without the secret gets nothing from which to guess it.
 std::string_view ProxyProofs::check_proof(Session& session, Arguments proof) const {
   if (session.proxy.proof == nullptr) return kNotAProxyError;
-  // Without a cluster-secret anyone can sign, and all other nodes are on this machine.
-  if (settings_.values().cluster_secret.empty() && !session.address().loopback) return kWrongSecretError;
+  const std::string& cluster_secret = settings_.values().cluster_secret;
+  const std::string& secret = is_of_standalone_proxy(proof) ? *settings_.find("proxy-secret") : cluster_secret;
+  // Anyone can sign with an empty secret. Without a cluster-secret, all other nodes are on this machine.
+  if (secret.empty() && (!cluster_secret.empty() || !session.address().loopback)) return kWrongSecretError;
   const auto signature_of = [&](std::string_view signer) {
     const std::string text = fmt::format("{} {} {}", signer, *session.proxy.proof, proof[1]);
-    return local::proxy_signature(settings_.values().cluster_secret, text);
+    return local::proxy_signature(secret, text);
   };
   // A challenge allows one attempt, so the time that this comparison takes reveals nothing.
   if (proof[2] != signature_of("proxy")) return kWrongSecretError;
@@ -129,6 +147,10 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   const std::string_view to = identities.substr(identities.find(' ') + 1);
   const std::string own = shard_network_.identity_of(store::kNoShard).text;
   if (own.empty()) return kNotAProxyError;
+  if (identities.starts_with(kStandaloneIdentity)) {  // it expects no identity while it only asks for the leader
+    if (to != from && group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
+    return group_.feature_level() < commands::kFifthLevel ? kWrongLevelError : std::string_view();
+  }
   if (!planted::is(planted::Bug::kLinkWithoutIdentity)) {
     if (group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
     const bool is_member = group_in_identity(from) == group_in_identity(own);
@@ -139,20 +161,34 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   return {};
 }
 
-// The proxy ports of releases before 0.4.0 prove nothing.
-bool ProxyProofs::expects_old_proxies() const {
-  return group_.feature_level() < commands::kFourthLevel ||
-         std::ranges::any_of(shard_network_.shards(), [this](ShardId shard) {
+std::uint64_t ProxyProofs::ticket_for(const Session& session, std::string_view subject) const {
+  if (!session.on_standalone_link()) return 0;
+  const std::string hex = local::proxy_signature(settings_.values().cluster_secret, fmt::format("ticket {}", subject));
+  std::uint64_t ticket = 0;
+  std::from_chars(hex.data(), hex.data() + 2 * sizeof(ticket), ticket, 16);
+  return std::max<std::uint64_t>(ticket, 1);
+}
+
+// A restored group cannot tell what a session of its original has run, so the ticket names the group.
+std::uint64_t ProxyProofs::ticket_for(const Session& session, const store::SessionTable::Key& key) const {
+  if (!session.on_standalone_link()) return 0;
+  std::string group(group_in_identity(shard_network_.identity_of(store::kNoShard).text));
+  if (planted::is(planted::Bug::kResentAfterRestore)) group.clear();
+  return ticket_for(session, fmt::format("session {} {} {}", group, key.term, key.connection));
+}
+
+bool ProxyProofs::lacks_level(std::uint32_t level) const {
+  return group_.feature_level() < level || std::ranges::any_of(shard_network_.shards(), [this, level](ShardId shard) {
            const ShardNetwork::Identity identity = shard_network_.identity_of(shard);
-           return !identity.text.empty() && identity.level < commands::kFourthLevel;
+           return !identity.text.empty() && identity.level < level;
          });
 }
 
-// The reply has an identity and the lowest feature level that its leader may have, first for this node's group and then
+// The list has an identity and the lowest feature level that its leader may have, first for this node's group and then
 // for each other shard. It is empty while this node has no group.
-void ProxyProofs::list_identities(resp::Writer& reply) const {
+std::string ProxyProofs::list_identities() const {
   const ShardNetwork::Identity own = shard_network_.identity_of(store::kNoShard);
-  if (own.text.empty()) return reply.bulk("");
+  if (own.text.empty()) return {};
   std::string text = fmt::format("{} {}", own.text, unsigned{group_.state().applied_level()});
   for (const ShardId shard : shard_network_.shards()) {
     const ShardNetwork::Identity other = shard_network_.identity_of(shard);
@@ -163,7 +199,7 @@ void ProxyProofs::list_identities(resp::Writer& reply) const {
     const bool is_foreign = peers_.mismatches().contains(shard, leader->host, leader->port);
     text += fmt::format(" {} {}", other.text, is_foreign ? std::uint32_t{commands::kNewestLevel} : other.level);
   }
-  reply.bulk(text);
+  return text;
 }
 
 void ProxyProofs::note_mismatch(std::string_view identity, std::string_view address, std::string_view reason) {

@@ -1,16 +1,19 @@
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "resp/writer.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/shards/link/shard_network.h"
+#include "server/store/session_table.h"
 
 namespace redraft::replica {
 
-// The node's side of the exchange in which a proxy port and a node prove to each other which cluster and shard they
+// The node's side of the exchange in which a proxy and a node prove to each other which cluster and shard they
 // belong to (docs/internals/proxy-protocol.md). Only this class makes a session a proxied one.
 class ProxyProofs {
  public:
@@ -22,13 +25,20 @@ class ProxyProofs {
   [[nodiscard]] bool screen(Session& session, Arguments arguments);
   [[nodiscard]] static Arguments without_proof(Arguments arguments);
 
-  // These serve the proxy port of this process: CLIENT PROXIED IDENTITIES and MISMATCH.
-  void list_identities(resp::Writer& reply) const;
+  // A standalone proxy gets a ticket with each client id, session and watched key, and must show it to use them again.
+  // Any node can check a ticket, and no proxy can make one. The ticket is 0 for the proxy port of a node.
+  [[nodiscard]] std::uint64_t ticket_for(const Session& session, std::string_view subject) const;
+  [[nodiscard]] std::uint64_t ticket_for(const Session& session, const store::SessionTable::Key& key) const;
+
+  // These serve CLIENT PROXIED VIEW and MISMATCH.
+  [[nodiscard]] std::string list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
-  [[nodiscard]] bool expects_old_proxies() const;
+  // The proxy ports of releases before 0.4.0 prove nothing.
+  [[nodiscard]] bool expects_old_proxies() const { return lacks_level(commands::kFourthLevel); }
 
  private:
   [[nodiscard]] std::string_view check_proof(Session& session, Arguments proof) const;
+  [[nodiscard]] bool lacks_level(std::uint32_t level) const;
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
   void accept_link(Session& session, LinkRequest request);
 

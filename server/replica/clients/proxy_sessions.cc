@@ -45,14 +45,18 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
 // OUTCOME reveals the replies of another connection, so it counts only right after a proven handshake.
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
   if (arguments[0] != "CLIENT" || session.proxy.proven_request == 0) return false;
-  if (arguments[2] == "OUTCOME") return arguments.size() == 6 && session.command_number == session.proxy.proven_request;
+  const std::size_t size = arguments.size() - (session.on_standalone_link() ? 1 : 0);  // without the ticket
+  if (arguments[2] == "OUTCOME") return size == 6 && session.command_number == session.proxy.proven_request;
   return ((arguments[2] == "SEEN" || arguments[2] == "WATCHES") && arguments.size() == 5) ||
-         (arguments[2] == "SESSION" && arguments.size() == 7) ||
+         (arguments[2] == "SESSION" && (size == 7 || arguments.size() == 7)) ||
          ((arguments[2] == "END" || arguments[2] == "RETRY") && arguments.size() == 3);
 }
 
 bool ProxySessions::serve(Session& session, Arguments arguments) {
   const auto number = [arguments](std::size_t at) { return resp::parse_uint64(arguments[at]).value_or(0); };
+  const auto has_ticket = [&](const Key& key) {
+    return !session.on_standalone_link() || proxied_.proofs().ticket_for(session, key) == number(arguments.size() - 1);
+  };
   if (arguments[2] == "SEEN") {
     if (session.proxy.session != nullptr) confirm(session, number(3), number(4));
   } else if (arguments[2] == "END") {
@@ -71,10 +75,14 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
     session.hold(Hold::kOutcome);
     return false;
   } else if (arguments[2] == "SESSION") {
-    begin(session, number(3), {number(4), number(5)});
+    const Key previous{number(4), number(5)};
+    begin(session, number(3), has_ticket(previous) ? previous : Key{});
     if (number(6) != 0) session.proxy.misrouted = true;
+  } else if (const Key key{number(3), number(4)}; has_ticket(key)) {
+    ask(session, key, number(5));
   } else {
-    ask(session, {number(3), number(4)}, number(5));
+    session.writer().error("INDOUBT outcome unknown");
+    output_.report(session);
   }
   return true;
 }
@@ -117,7 +125,7 @@ void ProxySessions::await_level() {
 }
 
 // The reply has the term, or 0 without a session; the connection; the number of its last request; 1 if this node
-// renames commands; and 1 if it may defer requests.
+// renames commands; 1 if it may defer requests; and for a standalone proxy the ticket.
 void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& previous) {
   const Key key{wanted != 0 && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
   session.proxy.link->wants_session = wanted != 0;
@@ -132,8 +140,10 @@ void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& pre
                                                                         .confirmed = session.command_number,
                                                                         .recoverable = session.command_number});
   }
-  session.writer().simple(fmt::format("SESSION {} {} {} {} {}", key.term, key.connection, session.command_number,
-                                      settings_.values().renamed_commands.empty() ? 0 : 1, may_defer ? 1 : 0));
+  std::string text = fmt::format("SESSION {} {} {} {} {}", key.term, key.connection, session.command_number,
+                                 settings_.values().renamed_commands.empty() ? 0 : 1, may_defer ? 1 : 0);
+  if (session.on_standalone_link()) text += ' ' + std::to_string(proxied_.proofs().ticket_for(session, key));
+  session.writer().simple(text);
   output_.report(session);
 }
 

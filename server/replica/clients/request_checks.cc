@@ -34,8 +34,9 @@ bool asks_whether_loading(const commands::Command& command, RequestChecks::Argum
 }
 
 bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
-  return session.proxy.link != nullptr && !session.transaction.open && client_once.size() == 3 &&
-         client_once[2].find(kProxyIdTag) != std::string_view::npos && store::IdempotencyTable::read(client_once[2]);
+  return !session.on_standalone_link() && session.proxy.link != nullptr && !session.transaction.open &&
+         client_once.size() == 3 && client_once[2].find(kProxyIdTag) != std::string_view::npos &&
+         store::IdempotencyTable::read(client_once[2]);
 }
 
 }  // namespace
@@ -151,7 +152,7 @@ std::string RequestChecks::error_for(Session& session, const Command* command, A
 
 bool RequestChecks::debug_allowed(const Session& session) const {
   const std::string& setting = settings_.values().enable_debug_command;
-  return setting == "yes" || (setting == "local" && (session.address().loopback || session.address().unix_socket));
+  return setting == "yes" || (setting == "local" && session.is_local());
 }
 
 void RequestChecks::drop_http(Session& session) {

@@ -18,7 +18,7 @@ std::string setting_text(LocalContext& context, std::string_view name) {
 }
 
 bool protected_action_allowed(std::string_view setting, const Session& session) {
-  return setting == "yes" || (setting == "local" && (session.address().loopback || session.address().unix_socket));
+  return setting == "yes" || (setting == "local" && session.is_local());
 }
 
 void answer_help(LocalContext& context, std::string_view container, std::span<const std::string_view> lines) {

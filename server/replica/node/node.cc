@@ -191,7 +191,8 @@ void Node::ask_to_wake() {
   ++statistics_.turns.total;
   statistics_.turns_us.total += std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us;
   const bool busy = !group_.diverged() && (group_.work_is_left() || clients_.work_is_left());
-  const std::uint64_t sample_us = now_.monotonic_us + (phase_ == Phase::kStopping ? kShutdownPoll_us : kSampleInterval_us);
+  const std::uint64_t sample_us =
+      now_.monotonic_us + (phase_ == Phase::kStopping ? kShutdownPoll_us : kSampleInterval_us);
   const bool serves_shards = phase_ != Phase::kLoading && !group_.applying() && !group_.diverged();
   const std::uint64_t shards_us =
       serves_shards ? std::min(control_plane_.next_step_us(), shard_services_.next_step_us()) : sample_us;

@@ -173,6 +173,13 @@ Status Settings::check_ratios() const {
   if (has_peers && values_.cluster_secret.empty() && !loopback_only()) {
     return refuse("cluster-secret must be set on all nodes, since the peer port is not bound to loopback only");
   }
+  if (const std::string& proxy_secret = *find("proxy-secret"); !proxy_secret.empty() && !given("nodes")) {
+    if (proxy_secret == values_.cluster_secret) return refuse("proxy-secret must differ from cluster-secret");
+    if (values_.cluster_secret.empty() && !loopback_only()) {
+      return refuse(
+          "proxy-secret needs a cluster-secret, with which the nodes keep proxies from each other's sessions");
+    }
+  }
   return Done{};
 }
 

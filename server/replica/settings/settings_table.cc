@@ -477,6 +477,8 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("tls-proxy-port", kOurs | kAtStart, "0", 0, 65535), text("proxy-unixsocket", kOurs | kAtStart),
     choice("proxy-pipeline-order", kOurs, "all", "all shard"),
     flag("proxy-retry-writes", kOurs, true),
+    text("proxy-secret", kOurs | kAtStart | kSecret),
+    special("nodes", Type::kWords, kOurs | kAtStart | kMulti | Directive::kHidden, ""),
     flag("http-show-arguments", kOurs | kAtStart, false),
     special("http-bind", Type::kWords, kOurs | kAtStart | kMulti, "127.0.0.1 -::1"),
     choice("log-format", kOurs, "legacy", "legacy logfmt json"),

@@ -84,7 +84,9 @@ struct Values {
     return std::uint64_t{shutdown_timeout_s == 0 ? 1 : shutdown_timeout_s} * 1000;
   }
   // For how much of that time it still runs new requests of a client that is never idle.
-  [[nodiscard]] std::uint64_t shutdown_grace_ms() const { return shutdown_timeout_s < 8 ? shutdown_limit_ms() / 4 : 2000; }
+  [[nodiscard]] std::uint64_t shutdown_grace_ms() const {
+    return shutdown_timeout_s < 8 ? shutdown_limit_ms() / 4 : 2000;
+  }
   std::uint32_t election_timeout_ms = 1000;
   std::uint32_t heartbeat_interval_ms = 100;
   std::uint32_t max_clock_drift_ppm = 500;

@@ -35,8 +35,8 @@ std::string hashed_requirepass(std::string_view value) {
 }
 
 // The peer port signs with the secret itself, so a signature for one port is useless at the other.
-std::string proxy_signature(std::string_view cluster_secret, std::string_view text) {
-  const std::string key = "redraft proxy port " + std::string(cluster_secret);
+std::string proxy_signature(std::string_view secret, std::string_view text) {
+  const std::string key = "redraft proxy port " + std::string(secret);
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned int size = 0;
   const auto* const bytes = reinterpret_cast<const unsigned char*>(text.data());

@@ -76,6 +76,7 @@ replica::Settings Shard::settings_of(std::uint64_t member) const {
   if (plan.nodes_per_shard == 1) set("cluster-enabled", "yes");
   if (number_ > 1 && plan.meets_by_directive) set("meet", "10.0.1.1:7001@17001");
   set("enable-debug-command", "yes");
+  set("proxy-secret", std::string(kProxySecret));
   set("notify-keyspace-events", plan.keyspace_events);
   set("slot-migration-rate", std::to_string(plan.migration_rate));
   replica::Values& values = settings.values();
@@ -298,7 +299,16 @@ Shard* Cluster::owner_of(std::uint32_t slot) const {
 }
 
 ProxyPort& Cluster::proxy_port(Node& node) {
-  return proxy_ports_.try_emplace(node.id(), node, nodes_, schedule, network, plan.seed + node.id()).first->second;
+  return proxy_ports_
+      .try_emplace(node.id(), &node, std::vector<std::string>(), nodes_, schedule, network, plan.seed + node.id())
+      .first->second;
+}
+
+ProxyPort& Cluster::start_standalone_proxy(const std::vector<Node*>& seeds) {
+  std::vector<std::string> addresses;
+  addresses.reserve(seeds.size());
+  for (const Node* node : seeds) addresses.push_back(host_of(*node) + ':' + std::to_string(port_of(*node)));
+  return standalone_proxies_.emplace_back(nullptr, std::move(addresses), nodes_, schedule, network, random.next());
 }
 
 Outcome Cluster::summary() const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -116,6 +117,8 @@ class Cluster {
   [[nodiscard]] Shard* owner_of(std::uint32_t slot) const;
   // Returns the node's proxy port. The first call opens it, because even an idle port costs time.
   [[nodiscard]] ProxyPort& proxy_port(Node& node);
+  // Starts a standalone proxy that is given the addresses of these nodes.
+  [[nodiscard]] ProxyPort& start_standalone_proxy(const std::vector<Node*>& seeds);
   // Returns `outcome` with the totals of the run so far.
   [[nodiscard]] Outcome summary() const;
 
@@ -140,6 +143,7 @@ class Cluster {
   std::vector<std::unique_ptr<Shard>> shards_;
   std::vector<Node*> nodes_;
   std::map<std::uint64_t, ProxyPort> proxy_ports_;  // by node
+  std::deque<ProxyPort> standalone_proxies_;
 };
 
 [[nodiscard]] std::string host_of(const Node& node);

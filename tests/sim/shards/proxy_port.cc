@@ -1,9 +1,7 @@
 #include "tests/sim/shards/proxy_port.h"
 
-#include <array>
 #include <utility>
 
-#include "server/proxy/link/node_protocol.h"
 #include "server/replica/state/password_hash.h"
 #include "tests/sim/client.h"
 
@@ -52,21 +50,33 @@ class ProxyPort::ClientSocket final : public multiplex::Socket {
   bool reading_ = false;
 };
 
-ProxyPort::ProxyPort(Node& node, const std::vector<Node*>& nodes, Schedule& schedule, const Network& network,
-                     std::uint64_t seed)
+ProxyPort::ProxyPort(Node* node, std::vector<std::string> seeds, const std::vector<Node*>& nodes, Schedule& schedule,
+                     const Network& network, std::uint64_t seed)
     : node_(node),
+      seeds_(std::move(seeds)),
       nodes_(nodes),
       schedule_(schedule),
       random_(seed),
       sockets_(
           node, schedule, network, random_.next(), [this] { return runs(); }, [this] { proxy_->end_turn(); }) {
+  if (node_ != nullptr) node_->own_proxy = this;
   tick();
 }
 
-ProxyPort::~ProxyPort() = default;
+ProxyPort::~ProxyPort() {
+  if (node_ != nullptr) node_->own_proxy = nullptr;
+}
+
+void ProxyPort::set_mode(replica::ProxyMode mode) {
+  if (!follow_process()) return;
+  listens_ = mode == replica::ProxyMode::kServing;
+  listens_ ? proxy_->cancel_dismissal()
+           : proxy_->dismiss_clients(node_->settings().values().shutdown_grace_ms(), false);
+  end_turn_soon();
+}
 
 std::uint64_t ProxyPort::client_connects(ClientEnd& end, std::uint64_t token) {
-  if (!follow_process()) return 0;
+  if (!follow_process() || !listens_) return 0;
   const std::uint64_t number = ++last_number_;
   proxy_->add(std::make_unique<ClientSocket>(*this, number, end, token),
               {.local = true, .peer = "10.0.0.1:" + std::to_string(number % 50'000), .local_address = "10.0.1.1:6379"});
@@ -87,8 +97,7 @@ void ProxyPort::client_closes(std::uint64_t number) {
 }
 
 proxy::Host::Settings ProxyPort::settings() const {
-  return {.retries_writes = *node_.settings().find("proxy-retry-writes") == "yes",
-          .election_timeout_ms = node_.settings().values().election_timeout_ms};
+  return {.retries_writes = node_ == nullptr || *node_->settings().find("proxy-retry-writes") == "yes"};
 }
 
 std::unique_ptr<proxy::Host::Attempt> ProxyPort::connect(const std::string& address, Connected connected) {
@@ -97,29 +106,19 @@ std::unique_ptr<proxy::Host::Attempt> ProxyPort::connect(const std::string& addr
 }
 
 bool ProxyPort::follow_process() {
-  const std::uint64_t life = node_.up() ? node_.life() : 0;
-  if (std::exchange(life_, life) == life) return node_.up();
+  const std::uint64_t life = node_ == nullptr ? 1 : node_->up() ? node_->life() : 0;
+  if (std::exchange(life_, life) == life) return life != 0;
   proxy_.reset();
-  on_end(multiplex::End::kClosed);
-  const auto sign = [secret = node_.settings().values().cluster_secret](std::string_view text) {
-    return replica::local::proxy_signature(secret, text);
-  };
-  if (node_.up()) proxy_.emplace(static_cast<Host&>(*this), proxy::Credentials(sign, random_.letters(16)));
-  return node_.up();
+  listens_ = true;
+  const std::string secret = node_ == nullptr ? std::string(kProxySecret) : node_->settings().values().cluster_secret;
+  const auto sign = [secret](std::string_view text) { return replica::local::proxy_signature(secret, text); };
+  if (life != 0) proxy_.emplace(static_cast<Host&>(*this), sign, random_.letters(16), seeds_);
+  return life != 0;
 }
 
 void ProxyPort::tick() {
   schedule_.after(proxy::Proxy::kTick_ms * 1000, [this] { tick(); });
   if (!runs()) return;
-  if (watch_socket_ == nullptr) {
-    watch_socket_ = sockets_.open(node_);
-    watch_socket_->set_owner(*this);
-  }
-  if (!std::exchange(watch_waits_, true)) {
-    std::string questions;
-    for (const char* subject : {"LEADER", "SHARDS", "IDENTITIES"}) questions += encode({"CLIENT", "PROXIED", subject});
-    watch_socket_->write(questions);
-  }
   proxy_->tick();
   end_turn_soon();
 }
@@ -132,36 +131,6 @@ void ProxyPort::end_turn_soon() {
     for (const auto& [number, client] : clients_) client->read_now();
     proxy_->end_turn();
   });
-}
-
-void ProxyPort::on_data(std::string_view bytes) {
-  watch_input_ += bytes;
-  std::array<resp::Reply, 3> replies;
-  std::string_view rest = watch_input_;
-  for (resp::Reply& reply : replies) {
-    resp::ReplyRead read = resp::read_reply(rest);
-    if (read.outcome != resp::ReplyRead::Outcome::kReply) return;
-    rest.remove_prefix(read.consumed);
-    reply = std::move(read.reply);
-  }
-  const auto& [leader, shards, identities] = replies;
-  watch_input_.clear();
-  watch_waits_ = false;
-  proxy::Upstream& upstream = proxy_->upstream();
-  upstream.leader.reset();
-  if (leader.type == resp::Reply::Type::kSimple) {  // "term own address"
-    std::string_view text = leader.text;
-    const std::uint64_t term = proxy::take_number(text);
-    upstream.leader = {term, text.front() == '1', std::string(text.substr(2))};
-  }
-  if (shards.type != resp::Reply::Type::kError) upstream.routes.update(shards.text);
-  if (identities.type == resp::Reply::Type::kBulk) upstream.links.credentials().update(identities.text);
-}
-
-void ProxyPort::on_end(multiplex::End) {
-  watch_socket_.reset();
-  watch_input_.clear();
-  watch_waits_ = false;
 }
 
 }  // namespace redraft::sim::shards

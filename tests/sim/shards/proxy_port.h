@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/proxy/proxy.h"
@@ -12,13 +13,15 @@
 
 namespace redraft::sim::shards {
 
-// The proxy port of one node: the production Proxy behind a Host of virtual time. The port lives, pauses and dies with
-// its node's process.
-class ProxyPort final : public ClientPort, private proxy::Host, private multiplex::ByteStream::Owner {
+inline constexpr std::string_view kProxySecret = "of the standalone proxies";
+
+// The production Proxy behind a Host of virtual time. The proxy port of a node lives, pauses and dies with that node's
+// process. A standalone proxy outlives all nodes.
+class ProxyPort final : public ClientPort, private proxy::Host, private Node::OwnProxy {
  public:
-  // `nodes` has all machines, and outlives the port.
-  ProxyPort(Node& node, const std::vector<Node*>& nodes, Schedule& schedule, const Network& network,
-            std::uint64_t seed);
+  // `node` is null for a standalone proxy, which needs `seeds`. `nodes` has all machines, and outlives the port.
+  ProxyPort(Node* node, std::vector<std::string> seeds, const std::vector<Node*>& nodes, Schedule& schedule,
+            const Network& network, std::uint64_t seed);
   ~ProxyPort() override;
 
   // ClientPort
@@ -39,32 +42,31 @@ class ProxyPort final : public ClientPort, private proxy::Host, private multiple
   [[nodiscard]] std::uint64_t wall_ms() const override { return kWallAtStart_ms + now_ms(); }
   [[nodiscard]] std::uint64_t random_number() override { return random_.next(); }
   [[nodiscard]] bool has_room_for(std::size_t) const override { return true; }
-  void warn(const std::string& line) override { node_.log(replica::LogLevel::kWarning, line); }
-  [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override { return sockets_.open(node_); }
+  void warn(const std::string& line) override {
+    if (node_ != nullptr) node_->log(replica::LogLevel::kWarning, line);
+  }
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override { return sockets_.open(*node_); }
   [[nodiscard]] std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) override;
 
   // Ends what belongs to an earlier process of the node. Returns whether the node is up.
   bool follow_process();
-  [[nodiscard]] bool runs() { return follow_process() && !node_.paused(); }
+  [[nodiscard]] bool runs() { return follow_process() && (node_ == nullptr || !node_->paused()); }
   void tick();
   void end_turn_soon();
 
-  // The connection on which the port asks its node for the leaders, slots and identities.
-  void on_data(std::string_view bytes) override;
-  void on_end(multiplex::End end) override;
-  void on_written() override {}
+  // Node::OwnProxy
+  void set_mode(replica::ProxyMode mode) override;
+  [[nodiscard]] bool clients_are_leaving() const override { return proxy_ && proxy_->clients_are_leaving(); }
 
-  Node& node_;
+  Node* const node_;
+  const std::vector<std::string> seeds_;
   const std::vector<Node*>& nodes_;
   Schedule& schedule_;
   Random random_;
   ProxySockets sockets_;
   std::uint64_t life_ = 0;  // of the process that the state below belongs to; 0 if none runs
 
-  std::unique_ptr<multiplex::Socket> watch_socket_;
-  std::string watch_input_;
-  bool watch_waits_ = false;
-
+  bool listens_ = true;
   std::map<std::uint64_t, ClientSocket*> clients_;
   std::uint64_t last_number_ = std::uint64_t{1} << 32;  // the ledger must not mistake them for the main port's
   bool turn_is_planned_ = false;

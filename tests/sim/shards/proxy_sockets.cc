@@ -34,6 +34,9 @@ class ProxySockets::Handle final : public multiplex::Socket {
   }
   void finish() override {}  // only connections to older releases are half-closed
   void start_heartbeats() override { sockets_.send_heartbeat_later(id_); }
+  void pause_heartbeats(bool paused) override {
+    if (Wire* const wire = find()) wire->heartbeats_are_paused = paused;
+  }
 
   using Socket::owner;
 
@@ -76,14 +79,14 @@ std::unique_ptr<proxy::Host::Attempt> ProxySockets::connect(Node& node, proxy::H
 
 void ProxySockets::stall(std::uint64_t duration_us) {
   for (auto& [id, wire] : wires_) {
-    if (wire.node != &own_) wire.stalled_until_us = schedule_.now_us() + duration_us;
+    if (wire.node != own_) wire.stalled_until_us = schedule_.now_us() + duration_us;
   }
 }
 
 void ProxySockets::reset(std::uint64_t delay_us) {
   if (!runs_()) return;
   for (auto& [id, wire] : wires_) {
-    if (wire.node == &own_ || wire.handle == nullptr || wire.number == 0) continue;
+    if (wire.node == own_ || wire.handle == nullptr || wire.number == 0) continue;
     if (random_.chance(1, 2)) wire.outgoing.resize(random_.below(wire.outgoing.size() + 1));
     wire.stalled_until_us = schedule_.now_us() + delay_us;
     transfer_later(id, 0);
@@ -100,7 +103,7 @@ void ProxySockets::send(std::uint64_t id, std::string_view bytes) {
 
 void ProxySockets::send_heartbeat_later(std::uint64_t id) {
   schedule_.after(multiplex::Socket::kHeartbeatInterval_ms * 1000, [this, id] {
-    if (runs_()) send(id, multiplex::kHeartbeat);
+    if (runs_() && wires_.contains(id) && !wires_.at(id).heartbeats_are_paused) send(id, multiplex::kHeartbeat);
     if (wires_.contains(id)) send_heartbeat_later(id);
   });
 }
@@ -126,7 +129,9 @@ void ProxySockets::transfer(std::uint64_t id) {
   Wire& wire = wires_.at(id);
   Node& node = *wire.node;
   wire.scheduled = false;
-  const bool is_cut = !ignores_cuts && (network_.is_cut(own_.id(), node.id()) || network_.is_cut(node.id(), own_.id()));
+  const bool is_cut = own_ == nullptr ? unreachable.contains(&node)
+                                      : !ignores_cuts && (network_.is_cut(own_->id(), node.id()) ||
+                                                          network_.is_cut(node.id(), own_->id()));
   const bool is_held = is_cut || schedule_.now_us() < wire.stalled_until_us;
   if (wire.handle == nullptr && (wire.number == 0 || !is_held)) {
     if (!wire.outgoing.empty()) {
@@ -139,7 +144,7 @@ void ProxySockets::transfer(std::uint64_t id) {
   }
   if (is_held || !runs) return transfer_later(id, random_.between(kRetransmitAfter_us / 10, kRetransmitAfter_us));
   if (wire.number == 0) {
-    wire.number = &node == &own_ ? node.proxy_connects(*this, id) : node.client_connects(*this, id);
+    wire.number = &node == own_ ? node.proxy_connects(*this, id) : node.client_connects(*this, id);
     wire.ended = wire.number == 0;
   }
   deliver(wire);

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,8 +18,9 @@ namespace redraft::sim::shards {
 // called from the schedule, never from inside a call of this class.
 class ProxySockets final : private ClientEnd {
  public:
-  // `runs` returns false while the proxy's process is stopped or dead. `end_turn` is called after owners were.
-  ProxySockets(Node& own, Schedule& schedule, const Network& network, std::uint64_t seed, std::function<bool()> runs,
+  // `own` is null for a standalone proxy. `runs` returns false while the proxy's process is stopped or dead. `end_turn`
+  // is called after owners were.
+  ProxySockets(Node* own, Schedule& schedule, const Network& network, std::uint64_t seed, std::function<bool()> runs,
                std::function<void()> end_turn)
       : own_(own),
         schedule_(schedule),
@@ -37,6 +39,8 @@ class ProxySockets final : private ClientEnd {
   void reset(std::uint64_t delay_us);
   // If this is set, cuts affect only the peer ports.
   bool ignores_cuts = false;
+  // A standalone proxy is on no machine of the network, so only this cuts it off from a node.
+  std::set<const Node*> unreachable;
 
  private:
   class Handle;
@@ -49,6 +53,7 @@ class ProxySockets final : private ClientEnd {
     std::string outgoing = {};
     std::string incoming = {};
     std::uint64_t stalled_until_us = 0;
+    bool heartbeats_are_paused = false;
     bool ended = false;
     bool scheduled = false;
   };
@@ -61,7 +66,7 @@ class ProxySockets final : private ClientEnd {
   void transfer(std::uint64_t id);
   void deliver(Wire& wire);
 
-  Node& own_;
+  Node* const own_;
   Schedule& schedule_;
   const Network& network_;
   Random random_;

@@ -15,6 +15,17 @@ void with_write_ids(Random&, ShardPlan& plan) {
   plan.feature_level_max = 3;
 }
 
+void with_stubborn_leaders(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  plan.stubborn_leaders = true;
+  plan.leases = false;
+}
+
+void with_one_shard(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  plan.shards = plan.first_shards = 1;
+}
+
 void with_late_group(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
   plan.first_shards = plan.shards - 1;
@@ -81,6 +92,12 @@ std::span<const Scenario> scenarios() {
        with_followers},
       {"sharded-broken-links", 2, play_broken_links, {}, with_followers},
       {"silent-proxy", 1, play_silent_proxy, {kSilentProxyKeepsSessions}, with_followers},
+      {"standalone-proxy", 1, play_standalone_proxy, {}, with_followers},
+      {"sharded-standalone-proxy", 2, play_standalone_proxy, {}, with_followers},
+      {"deposed-leader", 1, play_deposed_leader, {kOldTermBelieved}, with_stubborn_leaders},
+      {"restored-cluster", 1, play_restored_cluster, {kResentAfterRestore}, with_one_shard},
+      {"orderly-stop", 1, play_orderly_stop, {kPopClosedWithoutOutcome}},
+      {"sharded-orderly-stop", 2, play_orderly_stop},
   };
   return all;
 }

@@ -48,7 +48,13 @@ void play_deep_reply(Stage& stage);
 // scenarios_failover.cc
 void play_failover(Stage& stage);
 void play_broken_links(Stage& stage);
+void play_standalone_proxy(Stage& stage);
 void play_silent_proxy(Stage& stage);
+
+// scenarios_stopping.cc
+void play_orderly_stop(Stage& stage);
+void play_deposed_leader(Stage& stage);
+void play_restored_cluster(Stage& stage);
 
 // scenarios_outage.cc
 void play_shard_down(Stage& stage);

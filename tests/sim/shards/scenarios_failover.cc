@@ -1,5 +1,5 @@
-// Leaders and links fail while clients work at a proxy port whose node stays up. Each client has its own keys, so a
-// single store without failures can tell all its replies in advance.
+// Leaders and links fail while clients work at a standalone proxy, or at a proxy port whose node stays up. Each client
+// has its own keys, so a single store without failures can tell all its replies in advance.
 
 #include <algorithm>
 #include <array>
@@ -157,7 +157,8 @@ class Worker {
   std::uint64_t pushes_ = 0;
 };
 
-enum class Victims : std::uint8_t { kLeaders, kLinks };
+// With kAnyNode the proxy is a standalone one.
+enum class Victims : std::uint8_t { kLeaders, kLinks, kAnyNode };
 
 class FailoverRun {
  public:
@@ -165,22 +166,30 @@ class FailoverRun {
       : stage_(stage),
         victims_(victims),
         cluster_(stage.cluster),
-        host_(*stage.proxy_port(*stage.shuffled_shards()[0]).node) {
+        host_(victims == Victims::kAnyNode ? nullptr : stage.proxy_port(*stage.shuffled_shards()[0]).node),
+        port_(host_ != nullptr
+                  ? cluster_.proxy_port(*host_)
+                  : cluster_.start_standalone_proxy({&stage.shuffled_shards()[0]->any_node(stage.random)})) {
     reference_.begin_entry(1, kWallAtStart_ms, commands::kNewestLevel);
-    ProxyPort& port = cluster_.proxy_port(host_);
-    if (stage.random.chance(1, 2)) port.ignore_cuts();
+    if (stage.random.chance(1, 2)) port_.ignore_cuts();
     for (std::uint64_t id = stage.random.between(2, 4); id > 0; --id)
-      workers_.emplace_back(stage, port, id, reference_);
+      workers_.emplace_back(stage, port_, id, reference_);
   }
 
   void play() {
-    stage_.wait(200'000);  // the port learns the shards
+    stage_.wait(host_ != nullptr ? 200'000 : 500'000);  // the proxy learns the shards
     for (int round = 0; round < kFailovers; ++round) {
       Shard& shard = *stage_.shuffled_shards()[0];
+      if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) fail_while_idle(shard);
       if (cluster_.shards().size() > 1 && uses_sessions(cluster_.plan) && stage_.random.chance(1, 3)) move_busy_slot();
       work_for(stage_.random.skewed(2'000, 30'000));
       if (victims_ == Victims::kLinks) disturb_links();
-      if (victims_ == Victims::kLeaders || stage_.random.chance(1, 3)) strike(shard, *stage_.main_port(shard).node);
+      if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) disturb_links();
+      if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) {
+        strike(shard, shard.any_node(stage_.random));
+      } else if (victims_ != Victims::kLinks || stage_.random.chance(1, 3)) {
+        strike(shard, *stage_.main_port(shard).node);
+      }
       work_for(stage_.random.skewed(1'000, 10'000));
       if (victims_ == Victims::kLinks && stage_.random.chance(1, 2)) disturb_links();
       // The successor sometimes fails too, at about the time when the proxy asks it for the outcome.
@@ -202,6 +211,17 @@ class FailoverRun {
     }
   }
 
+  // An idle standalone proxy has paused its heartbeats.
+  void fail_while_idle(Shard& shard) {
+    stage_.wait(1'500'000);
+    strike(shard, *stage_.main_port(shard).node);
+    stage_.wait(stage_.random.skewed(1'000, 1'500'000));
+    work_for(10'000);
+    await_replies();
+    stage_.await(5 * kOneSecond_us, "a node stays paused", [this] { return faults_ == 0; });
+    stage_.heal();
+  }
+
   // Sessions stay on their shard when a slot moves.
   void move_busy_slot() {
     const std::string& tag = workers_[stage_.random.below(workers_.size())].any_tag();
@@ -211,7 +231,7 @@ class FailoverRun {
 
   // A stall may end before or after either side takes it for silence. A reset may reach the node long after the proxy.
   void disturb_links() {
-    ProxySockets& sockets = cluster_.proxy_port(host_).sockets();
+    ProxySockets& sockets = port_.sockets();
     if (stage_.random.chance(2, 3)) {
       stage_.count_fault(FaultKind::kSlowLink);
       sockets.stall(stage_.random.between(1'000, 1'500'000));
@@ -227,20 +247,24 @@ class FailoverRun {
   void strike(Shard& shard, Node& leader) {
     constexpr std::array kKinds{FaultKind::kPartition, FaultKind::kKill,      FaultKind::kKill,       FaultKind::kPower,
                                 FaultKind::kPause,     FaultKind::kTerminate, FaultKind::kPowerOfMany};
-    const FaultKind kind = kKinds[&leader == &host_ ? 0 : stage_.random.below(kKinds.size())];
+    const FaultKind kind = kKinds[&leader == host_ ? 0 : stage_.random.below(kKinds.size())];
     stage_.count_fault(kind);
     for (const auto& node : shard.nodes()) {
       if (kind == FaultKind::kPartition && node.get() != &leader) stage_.cut_between(leader, *node);
-      if (kind == FaultKind::kPowerOfMany && node.get() != &host_ && node->up()) node->cut_power();
+      if (kind == FaultKind::kPowerOfMany && node.get() != host_ && node->up()) node->cut_power();
+    }
+    if (kind == FaultKind::kPartition && host_ == nullptr && stage_.random.chance(1, 2)) {
+      port_.sockets().unreachable.insert(&leader);
     }
     if (kind == FaultKind::kKill) leader.kill();
     if (kind == FaultKind::kPower) leader.cut_power();
     if (kind == FaultKind::kPause) leader.pause();
     if (kind == FaultKind::kTerminate) leader.terminate();
     ++faults_;
-    cluster_.schedule.after(stage_.random.between(&leader == &host_ ? 500'000 : 20'000, 1'200'000),
+    cluster_.schedule.after(stage_.random.between(&leader == host_ ? 500'000 : 20'000, 1'200'000),
                             [this, &shard, &leader] {
                               cluster_.network.heal_all();
+                              port_.sockets().unreachable.clear();
                               leader.resume();
                               shard.start_nodes();
                               --faults_;
@@ -272,12 +296,12 @@ class FailoverRun {
 
   // The sessions of a proxy that has died expire with the first entry after their time.
   void check_that_sessions_end() {
-    const bool dies = stage_.random.chance(1, 8);
+    const bool dies = stage_.random.chance(1, 8) && host_ != nullptr;
     for (Worker& worker : workers_) {
       worker.client.leave(!dies);
       worker.feeder.leave(!dies);
     }
-    if (dies) host_.kill();
+    if (dies) host_->kill();
     stage_.wait(300'000);
     stage_.heal();
     if (!stores_sessions()) return;
@@ -290,7 +314,8 @@ class FailoverRun {
   Stage& stage_;
   const Victims victims_;
   Cluster& cluster_;
-  Node& host_;  // has the proxy port
+  Node* const host_;  // has the proxy port, if that is no standalone proxy
+  ProxyPort& port_;
   Reference reference_;
   std::deque<Worker> workers_;
   int faults_ = 0;  // that have not ended yet
@@ -304,6 +329,10 @@ void play_failover(Stage& stage) {
 
 void play_broken_links(Stage& stage) {
   FailoverRun(stage, Victims::kLinks).play();
+}
+
+void play_standalone_proxy(Stage& stage) {
+  FailoverRun(stage, Victims::kAnyNode).play();
 }
 
 // Workers wait for jobs at a follower, which stops or is cut off. The jobs that come later must not go to them.

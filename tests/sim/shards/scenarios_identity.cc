@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <memory>
 
-#include "server/replica/disk/directory_report.h"
 #include "server/store/store.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/stage.h"
@@ -19,17 +18,6 @@ void cut_from_other_shards(Stage& stage, const Shard& shard, const Node& node) {
     if (other.get() == &shard) continue;
     for (const auto& peer : other->nodes()) stage.cut_between(node, *peer);
   }
-}
-
-// Does what `redraft-admin recover` does, and starts the node.
-void recover_alone(Stage& stage, Node& node, bool reattaches = false) {
-  replica::NewNames names{};
-  for (std::uint8_t& byte : names) byte = static_cast<std::uint8_t>(stage.random.below(256));
-  const Result<std::string> recovered =
-      replica::force_new_cluster(node.files(), "/node", "simulated", names, reattaches);
-  stage.require(recovered.ok(), "a directory cannot be recovered");
-  node.start();
-  stage.await(10 * kOneSecond_us, "a recovered node does not lead", [&] { return node.leads(); });
 }
 
 Command meet_command(const Node& node) {
@@ -127,7 +115,7 @@ void play_two_copies(Stage& stage) {
   const auto reattach = [&](Node& copy, const Shard& met) {
     return succeeded(stage.ask(Address{&copy}, {meet_command(met.any_node(stage.random))}));
   };
-  recover_alone(stage, first);
+  stage.recover_alone(first);
   stage.retry(30 * kOneSecond_us, "a copy of a lost shard is not reattached", [&] { return reattach(first, witness); });
   stage.wait(stage.random.skewed(1'000, 2 * kOneSecond_us));
 
@@ -136,7 +124,7 @@ void play_two_copies(Stage& stage) {
   if (dice == 0) first.kill();
   if (dice == 1) first.pause();
   if (dice == 2) cut_from_other_shards(stage, lost, first);
-  recover_alone(stage, second);
+  stage.recover_alone(second);
   const Shard& second_witness = *shards[stage.random.between(1, shards.size() - 1)];
   if (dice < 3) {
     stage.retry(30 * kOneSecond_us, "a second copy is not reattached although the first is unreachable",
@@ -184,7 +172,7 @@ void play_stale_copy(Stage& stage) {
   stage.count_fault(FaultKind::kOldCopy);
   lost.lose();
   lost.release_slots();
-  recover_alone(stage, survivor, true);
+  stage.recover_alone(survivor, true);
   const Answer early = stage.ask(Address{&survivor}, {{"GET", leaves}});
   stage.require(!succeeded(early), "a copy serves before it is reattached");
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "server/replica/disk/directory_report.h"
 #include "server/store/slot.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/settle.h"
@@ -216,6 +217,16 @@ void Stage::take_down(Shard& shard) {
   for (const auto& node : shard.nodes()) {
     if (node.get() != spared) dice == 0 ? node->cut_power() : node->kill();
   }
+}
+
+void Stage::recover_alone(Node& node, bool reattaches) {
+  replica::NewNames names{};
+  for (std::uint8_t& byte : names) byte = static_cast<std::uint8_t>(random.below(256));
+  const Result<std::string> recovered =
+      replica::force_new_cluster(node.files(), "/node", "simulated", names, reattaches);
+  require(recovered.ok(), "a directory cannot be recovered");
+  node.start();
+  await(10 * kOneSecond_us, "a recovered node does not lead", [&] { return node.leads(); });
 }
 
 void Stage::cut_between(const Node& one, const Node& other) {

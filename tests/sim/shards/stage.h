@@ -89,6 +89,8 @@ class Stage {
   void await_move(const std::string& key, Shard& target, std::uint64_t limit_us);
   // Kills all nodes of the shard, cuts their power, or kills just enough of them to end its quorum.
   void take_down(Shard& shard);
+  // Does what `redraft-admin recover` does, and starts the node.
+  void recover_alone(Node& node, bool reattaches = false);
   void cut_between(const Node& one, const Node& other);
   // Ends all cuts, starts all nodes, and waits until the cluster has settled.
   void heal();

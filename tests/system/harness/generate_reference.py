@@ -184,6 +184,7 @@ def command_line_page(page: str) -> str:
     texts = {"admin": help_of(ADMIN, "--help"),
              "help": help_of(SERVER, "--help").partition("\n\nDirectives and their defaults")[0],
              "modes": "\n".join(help_of(SERVER, option) for option in TOOLS_WITH_USAGE)}
+    texts["modes"] = help_of(SERVER, "proxy", "--help") + "\n\n" + texts["modes"]
     for block, text in texts.items():
         page = update_block(page, block, f"```\n{text}\n```")
     sections = [f"### {name}\n\n```\n{help_of(ADMIN, *name.split(), '--help').rpartition(chr(10) * 2)[0]}\n```"

@@ -295,8 +295,8 @@ class WaitingRequests(unittest.TestCase):
 
 
 class Forgeries(unittest.TestCase):
-    REQUESTS = [("LOCAL",), ("REMOTE",), ("LOCAL", 0, 0, 0), ("LOCAL", 2 ** 49, 0, 0), ("LEADER",), ("SHARDS",),
-                ("IDENTITIES",), ("MISMATCH", "a", "b", "c"), ("RESUME",), ("RESENDS", 1, 1), ("MISSED", 1),
+    REQUESTS = [("LOCAL",), ("REMOTE",), ("LOCAL", 0, 0, 0), ("LOCAL", 2 ** 49, 0, 0), ("VIEW",),
+                ("LOCAL", "WATCH"), ("MISMATCH", "a", "b", "c"), ("RESUME",), ("RESENDS", 1, 1), ("MISSED", 1),
                 ("WATCHED", 1, 1), ("ADDRESS", "192.0.2.1:1", "192.0.2.2:2"), ("SHARED",), ("FOR", "12345678"),
                 ("SESSION", 1, 0, 0, 0), ("SEEN", 9, 9), ("OUTCOME", 1, 1, 0), ("END",)]
 

@@ -18,6 +18,13 @@ namespace {
 // needs only the recent history, however long ago a key was watched.
 constexpr std::uint64_t kChangesPerVerification = store::ChangeHistory::kWordsMax / 8;
 
+struct WatchedWithTicket {
+  Watched key;
+  std::uint64_t ticket = 0;
+
+  void fields(auto& codec) { codec(key, ticket); }
+};
+
 }  // namespace
 
 WatchedKeys::WatchedKeys(const ClientServices& services, ProxiedClients& proxied)
@@ -32,7 +39,7 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
   // The keys of other shards have been added already.
   for (auto key = session.watched.rbegin(); key != session.watched.rend(); ++key) {
     if (key->request != session.pending.front().number) break;
-    description(*key);
+    describe(session, *key, description);
   }
   store::Steps steps(state_.breather());
   for (const std::string_view key : arguments.subspan(1)) {
@@ -40,7 +47,7 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
     const commands::WatchedKey seen =
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
     if (!databases_[session.db][std::string(key)].watchers.insert(session.id()).second) continue;
-    description(session.watched.emplace_back(Watched{std::string(key), seen}));
+    describe(session, session.watched.emplace_back(Watched{std::string(key), seen}), description);
     proxied_.key_watched(session);
   }
   proxied_.describe_watches(session, description.take());
@@ -49,11 +56,35 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
   session.writer().ok();
 }
 
-bool WatchedKeys::restore(Session& session, std::string_view description, std::uint64_t verified) {
+// A standalone proxy gets a ticket with each key. It could otherwise observe any key, or log one that no node can
+// apply.
+void WatchedKeys::describe(const Session& session, const Watched& key, store::Encoder& description) const {
+  description(key);
+  if (session.on_standalone_link()) description(proxied_.proofs().ticket_for(session, "watch " + store::encode(key)));
+}
+
+std::optional<std::vector<Watched>> WatchedKeys::read_description(const Session& session, std::string_view text) const {
   std::vector<Watched> keys;
-  if (state_.store() == nullptr || !store::Decoder(description)(store::until_end(keys)).done()) return false;
+  if (!session.on_standalone_link()) {
+    if (!store::Decoder(text)(store::until_end(keys)).done()) return std::nullopt;
+    return keys;
+  }
+  std::vector<WatchedWithTicket> given;
+  if (!session.authenticated || !store::Decoder(text)(store::until_end(given)).done()) return std::nullopt;
+  store::Steps steps(state_.breather());
+  for (WatchedWithTicket& one : given) {
+    steps.step();
+    if (one.ticket != proxied_.proofs().ticket_for(session, "watch " + store::encode(one.key))) return std::nullopt;
+    keys.push_back(std::move(one.key));
+  }
+  return keys;
+}
+
+bool WatchedKeys::restore(Session& session, std::string_view description, std::uint64_t verified) {
+  std::optional<std::vector<Watched>> keys = read_description(session, description);
+  if (state_.store() == nullptr || !keys) return false;
   unwatch(session);
-  session.watched = std::move(keys);
+  session.watched = *std::move(keys);
   store::Steps steps(state_.breather());
   for (Watched& watched : session.watched) {
     steps.step();

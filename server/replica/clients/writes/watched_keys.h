@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -24,7 +25,7 @@ class WatchedKeys final : private store::Observer {
   // Runs WATCH and writes its reply. The command's read barrier must have passed.
   void watch(Session& session, Arguments arguments);
   // Watches the keys that an earlier leader has described to the session's proxy. That leader has found its own keys
-  // unchanged up to the log index `verified`. Returns false if the description is malformed.
+  // unchanged up to the log index `verified`. Returns false if the description is malformed or forged.
   [[nodiscard]] bool restore(Session& session, std::string_view description, std::uint64_t verified);
   void unwatch(Session& session);
   // Discards the session's transaction and unwatches its keys, as EXEC, DISCARD and RESET do.
@@ -50,6 +51,9 @@ class WatchedKeys final : private store::Observer {
     std::uint64_t emptied = 0;
   };
 
+  void describe(const Session& session, const Watched& key, store::Encoder& description) const;
+  [[nodiscard]] std::optional<std::vector<Watched>> read_description(const Session& session,
+                                                                     std::string_view text) const;
   [[nodiscard]] Key* find(std::uint32_t db, std::string_view name);
   void check_unobserved(Session& session);
   void observe_store();

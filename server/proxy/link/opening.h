@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/proxy/host.h"
+#include "server/proxy/link/link_proof.h"
+
+namespace redraft::proxy {
+
+// One attempt to connect to a node and to exchange proofs with it (docs/internals/proxy-protocol.md#opening-a-link).
+class Opening final : private multiplex::ByteStream::Owner {
+ public:
+  enum class State : std::uint8_t { kConnecting, kProving, kProven, kOlderRelease, kFailed };
+  struct Failure {
+    std::string reason;
+    std::string rejection = {};      // the error with which the node has refused the connection
+    std::string_view mismatch = {};  // as in LinkProof
+  };
+
+  // `purpose` has the words after CLIENT PROXIED LOCAL. An empty `address` is that of this process's node, which needs
+  // no proof.
+  Opening(Host& host, const std::string& address, std::optional<LinkProof> proof, std::vector<std::string> purpose);
+
+  // Continues the exchange, and handles timeouts. Call it outside the sockets' callbacks.
+  [[nodiscard]] State step();
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] const Failure& failure() const { return failure_; }
+  [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
+  // These require kProven. The socket needs a new owner, and the input is what it has received after the proof.
+  [[nodiscard]] std::unique_ptr<multiplex::Socket> take_socket() { return std::move(socket_); }
+  [[nodiscard]] std::string take_input() { return std::move(reply_); }
+
+ private:
+  void on_data(std::string_view bytes) override { reply_.append(bytes); }
+  void on_end(multiplex::End) override { has_closed_ = true; }
+  void on_written() override {}
+
+  void connected(std::unique_ptr<multiplex::Socket> socket);
+  void prove();
+  void take_reply(const std::string& reply);
+  [[nodiscard]] std::string handshake() const;
+  void fail(Failure failure);
+
+  Host& host_;
+  std::optional<LinkProof> proof_;
+  const std::vector<std::string> purpose_;
+  State state_ = State::kConnecting;
+  std::uint64_t entered_ms_ = host_.now_ms();  // when the state began
+  Failure failure_;
+  std::unique_ptr<Host::Attempt> attempt_;
+  std::unique_ptr<multiplex::Socket> socket_;
+  std::string request_;
+  std::string reply_;
+  bool has_closed_ = false;
+};
+
+}  // namespace redraft::proxy

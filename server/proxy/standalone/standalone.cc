@@ -1,0 +1,165 @@
+#include "server/proxy/standalone/standalone.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "server/net/exit_status.h"
+#include "server/net/log.h"
+#include "server/net/process.h"
+#include "server/net/say.h"
+#include "server/net/tls/certificates.h"
+#include "server/net/tls/directives.h"
+#include "server/proxy/standalone/options.h"
+#include "server/proxy/standalone/probes.h"
+#include "server/replica/version.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::uint64_t kUpkeepEvery_ms = 1000;
+constexpr std::uint64_t kStopPollEvery_ms = 10;
+
+// The main thread of a standalone proxy. It handles signals, certificates and the HTTP port, while the ProxyPort serves
+// the clients on its own thread.
+class Process {
+ public:
+  explicit Process(const replica::Settings& settings) : settings_(settings), certificates_(settings) {}
+
+  [[nodiscard]] Status open(const ProxyPort::Options& options);
+  void run() { uv_run(loop_.get(), UV_RUN_DEFAULT); }
+
+ private:
+  void share_settings();
+  void watch_signal(int number);
+  void tick_every(std::uint64_t interval_ms);
+  void tick();
+  void signalled();
+
+  const replica::Settings& settings_;
+  net::Loop loop_;
+  net::tls::Certificates certificates_;
+  net::SharedSettings shared_;
+  std::unique_ptr<ProxyPort> port_;
+  std::optional<Probes> probes_;
+  std::vector<net::UniqueHandle<uv_signal_t>> signals_;
+  net::UniqueHandle<uv_timer_t> timer_;
+  std::optional<std::uint64_t> exit_by_ms_;  // set by the first signal
+};
+
+Status Process::open(const ProxyPort::Options& options) {
+  for (const int number : {SIGTERM, SIGINT}) watch_signal(number);
+  if (const Status read = certificates_.read(); !read.ok()) {
+    return Error{ErrorCode::kInvalid, "Failed to configure TLS: " + read.error().message};
+  }
+  share_settings();
+  auto port = ProxyPort::open(options, shared_);
+  if (!port.ok()) return port.error();
+  port_ = std::move(port).value();
+  timer_ = net::make_handle<uv_timer_t>(this, [this](uv_timer_t* timer) { return uv_timer_init(loop_.get(), timer); });
+  tick_every(kUpkeepEvery_ms);
+  if (*settings_.find("http-port") == "0") return Done{};
+  const auto addresses = net::parse_listen_addresses(*settings_.find("http-bind"), *settings_.find("http-port"));
+  if (!addresses.ok()) return addresses.error();
+  return probes_.emplace(loop_.get(), *port_).listen(*addresses);
+}
+
+void Process::share_settings() {
+  shared_.set({.tls = certificates_.shared(),
+               .client_auth = net::tls::client_auth_of(settings_),
+               .leaders_by_tls = net::tls::peers_by_tls(settings_),
+               .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
+               .maxclients = settings_.values().maxclients,
+               .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
+               .peer_addresses = std::make_shared<net::HostAddresses>()});
+}
+
+void Process::watch_signal(int number) {
+  signals_.push_back(
+      net::make_handle<uv_signal_t>(this, [this](uv_signal_t* handle) { return uv_signal_init(loop_.get(), handle); }));
+  const auto notify = [](uv_signal_t* handle, int) noexcept {
+    if (auto* const self = static_cast<Process*>(handle->data)) self->signalled();
+  };
+  uv_signal_start(signals_.back().get(), notify, number);
+}
+
+void Process::tick_every(std::uint64_t interval_ms) {
+  const auto notify = [](uv_timer_t* timer) noexcept { static_cast<Process*>(timer->data)->tick(); };
+  uv_timer_start(timer_.get(), notify, interval_ms, interval_ms);
+}
+
+void Process::tick() {
+  if (probes_) probes_->serve();
+  if (!exit_by_ms_) {
+    certificates_.watch_files();
+    return share_settings();
+  }
+  if (port_->clients_are_leaving()) {
+    if (uv_now(loop_.get()) < *exit_by_ms_) return;
+    say::warning("Exiting after shutdown-timeout, although some clients have not got their replies");
+  }
+  uv_stop(loop_.get());
+}
+
+void Process::signalled() {
+  if (exit_by_ms_) {
+    say::warning("Received a second signal: exiting without waiting for the clients");
+    return uv_stop(loop_.get());
+  }
+  say::notice("Received a signal: closing each client once its requests are answered");
+  net::tell_service_manager("STOPPING=1\n");
+  exit_by_ms_ = uv_now(loop_.get()) + settings_.values().shutdown_limit_ms();
+  if (probes_) probes_->set_stopping();
+  port_->set_mode(replica::ProxyMode::kStopping, settings_.values().shutdown_grace_ms());
+  tick_every(kStopPollEvery_ms);
+}
+
+Status serve(const replica::Settings& settings, const ProxyPort::Options& options) {
+  if (!net::is_supervised(*settings.find("supervised")) && settings.values().daemonize) {
+    if (const Status detached = net::daemonize(); !detached.ok()) return detached;
+  }
+  say::notice("redraft {} (commit {}), pid {}, is starting as a proxy for {}", replica::kRedraftVersion,
+              replica::kRedraftCommit, getpid(), fmt::join(options.nodes, ", "));
+  Process process(settings);
+  if (const Status opened = process.open(options); !opened.ok()) return opened;
+  const net::PidFile pid_file(settings.values().pid_file);
+  say::notice("Ready to accept connections");
+  net::tell_service_manager("STATUS=Ready to accept connections\nREADY=1\n");
+  process.run();
+  return Done{};
+}
+
+int print_error(const Error& error) {
+  std::fprintf(stderr, "%s\n", error.message.c_str());
+  return static_cast<int>(net::ExitStatus::kConfiguration);
+}
+
+}  // namespace
+
+int run_standalone(std::span<const std::string> arguments) {
+  if (arguments.size() == 1 && (arguments[0] == "-h" || arguments[0] == "--help")) {
+    fmt::print("{}", standalone_usage());
+    return 0;
+  }
+  std::vector<std::string> warnings;
+  const auto settings = replica::Settings::from_command_line(arguments, warnings);
+  if (!settings.ok()) return print_error(settings.error());
+  const auto options = standalone_options(*settings);
+  if (!options.ok()) return print_error(options.error());
+  net::ignore_signals();
+  net::set_log_form(net::log_form(*settings->find("log-format"), *settings->find("log-timestamp-format")));
+  const Status log = net::start_log(settings->values().log_file, settings->values().log_level);
+  if (!log.ok()) return print_error(log.error());
+  for (const std::string& warning : warnings) say::warning("{}", warning);
+  const Status served = serve(*settings, *options);
+  if (!served.ok()) say::fatal("{}", served.error().message);
+  return static_cast<int>(served.ok() ? net::ExitStatus::kClean : net::ExitStatus::kConfiguration);
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,157 @@
+#include "server/proxy/watch/leader_watch.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/planted.h"
+
+namespace redraft::proxy {
+namespace {
+
+constexpr std::uint64_t kQuestionEvery_ms = 1000;  // and at every tick while a client is stalled
+// Another group is accepted only if no member of the present one has answered for this long. So a single node that was
+// started again with an empty directory attracts no client.
+constexpr std::uint64_t kGroupGoneAfter_ms = 2000;
+
+}  // namespace
+
+void LeaderWatch::tick() {
+  if (!upstream_.is_standalone()) {
+    NodeQuery& own = queries_.try_emplace("", upstream_.links, "").first->second;
+    upstream_.node_is_busy = own.is_overdue();
+    return own.ask();
+  }
+  const std::uint64_t now_ms = upstream_.host.now_ms();
+  if (group_answers()) heard_ms_ = now_ms;
+  if (group_.empty() || now_ms >= heard_ms_ + kGroupGoneAfter_ms) choose_group();
+  upstream_.trouble = group_answers() ? std::string() : explain_silence();
+  const Demand demand = std::exchange(upstream_.demand, Demand::kIdle);
+  const auto leader = upstream_.leader ? queries_.find(upstream_.leader->address) : queries_.end();
+  const bool leader_answers = leader != queries_.end() && leader->second.view() && group_answers();
+  is_idle_ = demand == Demand::kIdle && leader_answers;
+  if (demand != Demand::kStalled && leader_answers && now_ms < asked_ms_ + kQuestionEvery_ms) return;
+  asked_ms_ = now_ms;
+  ask_members();
+}
+
+// An idle proxy asks one member at a time, so that many proxies cost the nodes little.
+void LeaderWatch::ask_members() {
+  const std::set<std::string> wanted = wanted_nodes();
+  std::erase_if(queries_, [&wanted](const auto& query) { return !wanted.contains(query.first); });
+  std::size_t position = ++turn_;
+  for (const std::string& address : wanted) {
+    NodeQuery& query = queries_.try_emplace(address, upstream_.links, address).first->second;
+    if (position++ % wanted.size() == 0 || !is_idle_ || !query.view()) query.ask();
+  }
+}
+
+// The seeds and the other shards can tell where the home shard is, if its known members do not.
+std::set<std::string> LeaderWatch::wanted_nodes() const {
+  std::set<std::string> wanted(members_.begin(), members_.end());
+  bool member_answers = false;
+  for (const auto& [address, query] : queries_) {
+    const std::optional<View>& view = query.view();
+    if (!view) continue;
+    const bool is_listed = std::ranges::find(members_, address) != members_.end();
+    member_answers = member_answers || (is_listed && view->home_group == group_);
+    if (is_listed || !upstream_.leader || !group_answers())
+      wanted.insert(view->home_nodes.begin(), view->home_nodes.end());
+  }
+  if (upstream_.leader && member_answers) return wanted;
+  wanted.insert(seeds_.begin(), seeds_.end());
+  if (group_answers()) return wanted;
+  for (const auto& [shard, leader] : upstream_.routes.others()) wanted.insert(leader.address);
+  return wanted;
+}
+
+bool LeaderWatch::group_answers() const {
+  return !group_.empty() && std::ranges::any_of(queries_, [this](const auto& query) {
+    return query.second.view() && query.second.view()->home_group == group_;
+  });
+}
+
+// If the nodes belong to different clusters, the proxy follows the one that most of them belong to.
+void LeaderWatch::choose_group() {
+  std::map<std::string, std::size_t> votes;
+  for (const auto& [address, query] : queries_) {
+    const std::optional<View>& view = query.view();
+    if (view && view->leader && !view->home_group.empty()) ++votes[view->home_group];
+  }
+  if (votes.empty()) return;
+  group_ = std::ranges::max_element(votes, {}, [](const auto& vote) { return vote.second; })->first;
+  term_ = 0;
+  has_news_ = true;
+}
+
+// A node that has refused the proxy says more than one that cannot be reached.
+std::string LeaderWatch::explain_silence() const {
+  std::string why;
+  for (const auto& [address, query] : queries_) {
+    const Opening::Failure& failure = query.failure();
+    const bool has_refused = !failure.mismatch.empty() || !failure.rejection.empty();
+    if (has_refused || (why.empty() && !failure.reason.empty())) why = "the node at " + address + ": " + failure.reason;
+    if (has_refused) break;
+  }
+  return why;
+}
+
+std::size_t LeaderWatch::answering_nodes() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(queries_, [](const auto& query) { return query.second.view().has_value(); }));
+}
+
+LeaderWatch::News LeaderWatch::step() {
+  for (auto& [address, query] : queries_) has_news_ = query.step() || has_news_;
+  if (!std::exchange(has_news_, false)) return {};
+  if (upstream_.is_standalone()) return follow_members();
+  follow_own_node();
+  return {};
+}
+
+void LeaderWatch::follow_own_node() {
+  const std::optional<View>& view = queries_.at("").view();
+  upstream_.leader = view ? view->leader : std::nullopt;
+  if (!view) return;
+  if (upstream_.leader) upstream_.leader->is_own_node = view->is_from_leader;
+  upstream_.election_timeout_ms = view->election_timeout_ms;
+  upstream_.links.credentials().update(view->identities);
+  upstream_.routes.update(view->shards);
+}
+
+// While no member answers, the last leader stays: all of them may be busy with one long command.
+LeaderWatch::News LeaderWatch::follow_members() {
+  const View* const view = best_view();
+  if (view == nullptr && group_answers()) upstream_.leader.reset();
+  if (view == nullptr) return {};
+  const std::uint64_t terms_before = sum_of_terms();
+  term_ = view->leader->term;
+  members_ = view->home_nodes;
+  upstream_.leader = view->leader;
+  upstream_.election_timeout_ms = view->election_timeout_ms;
+  upstream_.routes.update(view->shards);
+  return {sum_of_terms() != terms_before, upstream_.links.credentials().update(view->identities)};
+}
+
+// A deposed leader may not know it yet, so the term decides. Within a term, the leader has the newest routes.
+const View* LeaderWatch::best_view() const {
+  const bool ignores_terms = planted::is(planted::Bug::kOldTermBelieved);
+  const auto rank = [=](const View& view) {
+    return std::tuple(ignores_terms ? 0 : view.leader->term, view.is_from_leader);
+  };
+  const View* best = nullptr;
+  for (const auto& [address, query] : queries_) {
+    const std::optional<View>& view = query.view();
+    if (!view || !view->leader || group_.empty() || view->home_group != group_) continue;
+    if (view->leader->term < term_ && !ignores_terms) continue;
+    if (best == nullptr || rank(*view) > rank(*best)) best = &*view;
+  }
+  return best;
+}
+
+std::uint64_t LeaderWatch::sum_of_terms() const {
+  std::uint64_t sum = upstream_.leader ? upstream_.leader->term : 0;
+  for (const auto& [shard, leader] : upstream_.routes.others()) sum += leader.term;
+  return sum;
+}
+
+}  // namespace redraft::proxy

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/proxy/upstream.h"
+#include "server/proxy/watch/node_query.h"
+
+namespace redraft::proxy {
+
+// Keeps the leader, the routes and the identities in `Upstream` up to date. A proxy port asks its own node. A
+// standalone proxy takes the home shard for its own, asks all its members, and believes the highest term
+// (docs/internals/decisions/0036-standalone-proxy.md).
+class LeaderWatch {
+ public:
+  struct News {
+    bool has_new_leader = false;                // of any shard; only a standalone proxy reports it
+    std::vector<ShardId> replaced_shards = {};  // another group has taken their place, as after a restore
+  };
+
+  // `seeds` are the addresses at which a standalone proxy first looks for the cluster.
+  LeaderWatch(Upstream& upstream, std::vector<std::string> seeds) : upstream_(upstream), seeds_(std::move(seeds)) {}
+
+  // Call it every Proxy::kTick_ms.
+  void tick();
+  // Call it in each event loop iteration, outside the sockets' callbacks.
+  [[nodiscard]] News step();
+  [[nodiscard]] std::size_t answering_nodes() const;
+  // Returns true if this is a standalone proxy, no client has waited at the last tick, and the leader answers.
+  [[nodiscard]] bool is_idle() const { return is_idle_; }
+
+ private:
+  [[nodiscard]] std::set<std::string> wanted_nodes() const;
+  void ask_members();
+  void choose_group();
+  void follow_own_node();
+  [[nodiscard]] News follow_members();
+  [[nodiscard]] const View* best_view() const;
+  [[nodiscard]] bool group_answers() const;
+  [[nodiscard]] std::string explain_silence() const;
+  [[nodiscard]] std::uint64_t sum_of_terms() const;
+
+  Upstream& upstream_;
+  const std::vector<std::string> seeds_;
+  std::map<std::string, NodeQuery> queries_;  // by address
+
+  // The state of a standalone proxy.
+  std::string group_;  // of the home shard; empty until one has answered
+  std::vector<std::string> members_;
+  std::uint64_t term_ = 0;      // the highest in which a leader of that group was named
+  std::uint64_t heard_ms_ = 0;  // the last tick at which a member had a view
+  std::uint64_t asked_ms_ = 0;
+  std::size_t turn_ = 0;  // decides which member an idle proxy asks
+  bool is_idle_ = false;
+  bool has_news_ = false;
+};
+
+}  // namespace redraft::proxy

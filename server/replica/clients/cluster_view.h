@@ -1,0 +1,42 @@
+#pragma once
+
+#include <string>
+
+#include "resp/writer.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proxy_proofs.h"
+#include "server/replica/shards/link/shard_network.h"
+
+namespace redraft::replica {
+
+// Tells a proxy what this node knows of the leaders, the slots and the members
+// (docs/internals/proxy-protocol.md#finding-the-leaders). The addresses have TLS ports if the session uses TLS.
+class ClusterView {
+ public:
+  ClusterView(const ClientServices& services, const ShardNetwork& shard_network, const ProxyProofs& proofs)
+      : settings_(services.settings),
+        group_(services.group),
+        peers_(services.peers),
+        shard_network_(shard_network),
+        proofs_(proofs) {}
+
+  // Answers CLIENT PROXIED VIEW, which any node does at once.
+  void describe(const Session& session, resp::Writer& reply) const;
+  // Returns an empty string if no leader is known.
+  [[nodiscard]] std::string leader_address(const Session& session) const;
+
+ private:
+  [[nodiscard]] std::string name_leader(const Session& session) const;
+  [[nodiscard]] std::string describe_shards(const Session& session) const;
+  [[nodiscard]] bool is_home() const;
+  [[nodiscard]] std::string list_home_nodes(const Session& session) const;
+  [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
+
+  const Settings& settings_;
+  Group& group_;
+  Peers& peers_;
+  const ShardNetwork& shard_network_;
+  const ProxyProofs& proofs_;
+};
+
+}  // namespace redraft::replica
