@@ -1,5 +1,6 @@
-"""Failures of a leader that spare the clients' node."""
+"""Failures of a leader. They spare the clients' node, if the clients have one."""
 
+import shutil
 import signal
 import time
 
@@ -8,7 +9,8 @@ from faults.proxy import CuttableCluster
 from resp import Closed
 from shards.sharded import ask, call
 
-KILL, PAUSE, PARTITION = "kill -9", "SIGSTOP", "partition"
+KILL, PAUSE, PARTITION, TERMINATE = "kill -9", "SIGSTOP", "partition", "SIGTERM"
+REPLACE = "kill -9, and a new node with an empty directory"
 PAUSE_AND_KILL = "SIGSTOP, then kill -9"  # even a slow client then has a request in flight
 
 
@@ -59,9 +61,20 @@ def fail_leader(cluster, group, spared, fault):
         if fault == PAUSE_AND_KILL:
             leader.signal(signal.SIGSTOP)
             time.sleep(0.1)  # lets more requests pile up; no assertion depends on it
-        leader.kill()
+        leader.stop() if fault == TERMINATE else leader.kill()
         leader_of(others)
+        if fault == REPLACE:
+            shutil.rmtree(leader.directory)
         leader.start()
+        if fault == REPLACE:
+            wait_for(lambda: has_replaced(leader, others), "replacement", 60, 0.1)
+
+
+def has_replaced(node, others):
+    """Returns whether the node has joined, and the leader lists only one member at its address: a voter."""
+    fields = raft_info(leader_of(others)).values()
+    listed = [value for value in fields if f"addr={node.host}:{node.port}" in value]
+    return len(listed) == 1 and "role=voter" in listed[0] and "link=up" in listed[0] and node.answers()
 
 
 def wait_until_whole(group):
