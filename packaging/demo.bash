@@ -1,15 +1,13 @@
 #!/usr/bin/env bash
-# `./quickstart demo`: kills the leader of the three nodes several times, while plain clients use a proxy port.
+# `./quickstart demo`: kills, hangs and restarts the three nodes in turn, while plain clients use the standalone proxy.
 # ./quickstart sources this file, which uses its functions. The clients are bare sockets, because redis-cli would hide
 # a lost connection by sending the command again.
 
-home_port=7003  # the clients' node, which is never killed
-home_proxy=9003
 counter=quickstart-demo:$$:counter
 queue=quickstart-demo:$$:queue
 counting_clients=4
 
-connect() { exec 3<>"/dev/tcp/127.0.0.1/$home_proxy"; }
+connect() { exec 3<>"/dev/tcp/127.0.0.1/${proxy:?}"; }
 
 read_reply() { IFS= read -r -t 30 -u 3 reply 2>/dev/null && reply=${reply%$'\r'}; }
 
@@ -92,16 +90,9 @@ has_ended() { ! running "$1" >/dev/null && ! in_use "$1" && ! in_use $(($1 + 100
 
 has_joined() { [ "$(cli "$1" PING)" = PONG ] && [[ $(cli "$1" INFO raft) == *raft_leader_addr:127.* ]]; }
 
-# Sets `victim` to the leader's port. If the clients' node leads, it is asked to transfer leadership first.
-find_victim() {
-  for victim in 7001 7002; do
-    if leads "$victim"; then return; fi
-  done
-  if leads "$home_port"; then cli $((7001 + RANDOM % 2)) CLUSTER FAILOVER >/dev/null || true; fi
-  return 1
-}
+make_leader() { leads "$1" || { cli "$1" CLUSTER FAILOVER >/dev/null; sleep 0.1; leads "$1"; }; }
 
-# Starts the node that was killed. Ctrl-C must not reach it before it has left this process group.
+# Starts the node that was killed or shut down. Ctrl-C must not reach it before it has left this process group.
 restart_victim() {
   [ -n "$killed" ] || return 0
   within 20 has_ended "$killed" || fail "the node on port $killed did not end within 20 s"
@@ -112,23 +103,34 @@ restart_victim() {
 
 has_lines() { [ "$(lines "$1")" -ge "$2" ]; }
 
-# crash NUMBER: kills the leader, and prints the longest time between two acknowledgements of a counting client.
-crash() {
-  local victim pid client before=() pause
-  within 30 find_victim || fail "neither 7001 nor 7002 became leader within 30 s; the logs: cluster/700?/log"
-  pid=$(running "$victim") || fail "the node on port $victim has ended; its log: cluster/$victim/log"
+# The faults. Each takes the node's port and pid.
+crash() { killed=$1; kill -9 "$2"; }
+shut_down() { killed=$1; kill "$2"; }
+hang() {
+  hung=$2
+  kill -STOP "$2"
+  sleep 3
+  kill -CONT "$2"
+  hung=""
+}
+
+# strike LABEL FAULT PORT: lets the node lead and fail, and prints the longest time between two acknowledgements of a
+# counting client.
+strike() {
+  local pid client before=() pause
+  within 30 make_leader "$3" || fail "the node on port $3 did not become leader within 30 s; the logs: cluster/700?/log"
+  sleep 1
+  pid=$(running "$3") || fail "the node on port $3 has ended; its log: cluster/$3/log"
   for client in $(seq "$counting_clients"); do before[client]=$(lines "$work/count$client"); done
-  killed=$victim
-  kill -9 "$pid"
-  within 20 has_ended "$victim" || fail "the node on port $victim did not end within 20 s"
+  "$2" "$3" "$pid"
+  [ -z "$killed" ] || within 20 has_ended "$3" || fail "the node on port $3 did not end within 20 s"
   for client in "${!before[@]}"; do
     within 40 has_lines "$work/count$client" $(($(lines "$work/count$client") + 2)) ||
       fail "the clients did not resume within 40 s; the logs: cluster/700?/log"
   done
   pause=$(for client in "${!before[@]}"; do tail -n +$((before[client] + 1)) "$work/count$client"; done |
     sort -n | tail -1)
-  say "crash $1: killed the leader on port $victim, clients paused for $((pause / 1000)) ms," \
-    "errors so far: $(lines "$work/errors")"
+  say "$1 the leader on port $3, clients paused for $((pause / 1000)) ms, errors so far: $(lines "$work/errors")"
   restart_victim
 }
 
@@ -136,7 +138,7 @@ crash() {
 report() {
   local acknowledged stored lost twice errors
   acknowledged=$(lines "$work"/count*)
-  stored=$(cli "$home_proxy" GET "$counter") || stored="no reply"
+  stored=$(cli "$proxy" GET "$counter") || stored="no reply"
   lost=$(comm -23 <(sort "$work/produced") <(sort -u "$work/consumed") | wc -l)
   twice=$(sort "$work/consumed" | uniq -d | wc -l)
   errors=$(lines "$work/errors")
@@ -146,15 +148,16 @@ report() {
   say "errors:  $errors"
   sort "$work/errors" | uniq -c
   if [ "$acknowledged" != "$stored" ] || [ "$(<"$work/produced")" != "$(<"$work/consumed")" ] || [ "$errors" != 0 ]
-  then fail "the clients noticed a crash; the logs: cluster/700?/log"; fi
+  then fail "the clients noticed a fault; the logs: cluster/700?/log"; fi
   say "every write ran exactly once, and no client saw an error"
 }
 
-remove_keys() { [[ $(cli "$home_proxy" DEL "$counter" "$queue") =~ ^[0-9]+$ ]]; }
+remove_keys() { [[ $(cli "$proxy" DEL "$counter" "$queue") =~ ^[0-9]+$ ]]; }
 
 clean_up() {
   trap '' INT TERM HUP PIPE
   touch "$work/stop"
+  [ -z "$hung" ] || kill -CONT "$hung"
   (restart_victim) || true
   stop_clients
   rm -r "$work"
@@ -170,18 +173,18 @@ demo() {
   for port in 7001 7002 7003; do
     running "$port" >/dev/null || fail "the node on port $port is not running; run ./quickstart first"
   done
-  [ "$(cli "$home_port" CONFIG GET proxy-port | tail -1)" = "$home_proxy" ] ||
-    fail "the demo needs the proxy port $home_proxy of the node on port $home_port, without a password"
+  running "$proxy" >/dev/null || fail "the proxy on port $proxy is not running; run ./quickstart first"
+  [ "$(cli "$proxy" PING)" = PONG ] || fail "the demo needs the proxy on port $proxy to answer, without a password"
   # shellcheck disable=SC2034  # `start` reads it
-  [ "$(cli "$home_port" CONFIG GET tls-port | tail -1)" = 0 ] || tls=yes
+  [ "$(cli 7001 CONFIG GET tls-port | tail -1)" = 0 ] || tls=yes
 
-  work=$(mktemp -d) writers=() killed=""
+  work=$(mktemp -d) writers=() killed="" hung=""
   trap clean_up EXIT
   trap 'exit 130' INT
   trap 'exit 143' TERM HUP PIPE
   mkfifo "$work/idle"
   : >"$work/errors"
-  say "$counting_clients clients increment a counter and 2 work a queue at the proxy port $home_proxy. None retries."
+  say "$counting_clients clients increment a counter and 2 work a queue at the proxy on port $proxy. None retries."
   for number in $(seq "$counting_clients"); do
     start_client count "count$number"
     writers+=($!)
@@ -190,9 +193,10 @@ demo() {
   writers+=($!)
   start_client consume consumed
   for number in $(seq "$1"); do
-    sleep 2.5
-    crash "$number"
+    strike "crash $number: killed" crash $((7001 + (number - 1) % 3))
   done
+  strike "hang:    stopped" hang 7001
+  for port in 7001 7002 7003; do strike "restart: shut down" shut_down "$port"; done
   stop_clients
   report
 }

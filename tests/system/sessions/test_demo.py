@@ -57,22 +57,23 @@ class Demo(unittest.TestCase):
 
     def assert_nothing_is_left(self):
         self.assertEqual([self.ask(port, "PING") for port in PORTS], [b"PONG"] * 3)
-        self.assertEqual(self.ask(9003, "KEYS", "*"), [b"quickstart"])
+        self.assertEqual(self.ask(7000, "KEYS", "*"), [b"quickstart"])
 
-    def test_the_proxy_port_is_offered_first(self):
-        self.assertRegex(self.started.stdout, r"Paste:\n  redis-cli -p 9003 .*\n  \./quickstart demo ")
+    def test_the_proxy_is_offered_first(self):
+        self.assertRegex(self.started.stdout, r"Paste:\n  redis-cli -p 7000 .*\n  \./quickstart demo ")
+        self.assertEqual(self.ask(9003, "GET", "quickstart"), b"works")
 
-    def test_no_client_notices_a_crash(self):
-        wait_for(lambda: self.ask(7003, "ROLE")[0] == b"master" or not self.ask(7003, "CLUSTER", "FAILOVER"),
-                 "leadership of the clients' node", step=0.2)
-        pid = self.pid(7003)
-        done = self.quickstart("demo", "--crashes", "2")
+    def test_no_client_notices_a_fault(self):
+        pid = self.pid(7000)
+        done = self.quickstart("demo", "--crashes", "3")
         self.assertEqual(done.returncode, 0, done.stdout)
-        self.assertEqual(re.findall(r"crash (\d): .* port 700[12], clients paused for \d+ ms", done.stdout), ["1", "2"])
+        self.assertEqual(re.findall(r"^(\w+).* port (\d+), clients paused for \d+ ms", done.stdout, re.MULTILINE),
+                         [*(("crash", str(port)) for port in PORTS), ("hang", "7001"),
+                          *(("restart", str(port)) for port in PORTS)])
         self.assertRegex(done.stdout, r"counter: ([1-9]\d*) increments acknowledged, \1 stored\n"
                                       r"queue: +([1-9]\d*) jobs acknowledged, \2 received, 0 lost, 0 received twice\n"
                                       r"errors: +0\n")
-        self.assertEqual(self.pid(7003), pid)
+        self.assertEqual(self.pid(7000), pid)
         self.assert_nothing_is_left()
 
     def test_a_wrong_count_fails_the_demo(self):
