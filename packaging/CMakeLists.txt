@@ -20,15 +20,16 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${docs} COMPONENT progr
 install(FILES redraft.conf DESTINATION ${docs} COMPONENT program)
 
 # System files are only in the package. They go to Debian's standard paths, regardless of the prefix.
-function(install_unit name instance of_instance options)
+function(install_unit name mode instance of_instance options)
   configure_file(redraft-server.service.in ${name} @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name} DESTINATION /usr/lib/systemd/system
           COMPONENT system EXCLUDE_FROM_ALL)
 endfunction()
-install_unit(redraft-server.service "" "" "")
-install_unit(redraft-server@.service "-%i" ": %i"
+install_unit(redraft-server.service "" "" "" "")
+install_unit(redraft-proxy.service "proxy " "-proxy" ": the proxy for the applications of this machine" "")
+install_unit(redraft-server@.service "" "-%i" ": %i"
              " --dir /var/lib/redraft-%i --logfile /var/log/redraft/redraft-server-%i.log")
-install(FILES redraft.conf DESTINATION /etc/redraft PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ
+install(FILES redraft.conf redraft-proxy.conf DESTINATION /etc/redraft PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ
         COMPONENT system EXCLUDE_FROM_ALL)
 install(FILES logrotate DESTINATION /etc/logrotate.d RENAME redraft-server COMPONENT system EXCLUDE_FROM_ALL)
 install(DIRECTORY DESTINATION /var/lib/redraft COMPONENT system EXCLUDE_FROM_ALL)

@@ -16,17 +16,21 @@ clusterDomain: cluster.local
 bootstrap: true
 
 auth:
-  # A Secret with the keys `password` and `cluster-secret`. Without one, the chart creates a Secret from the next two
-  # values, or from random ones, and keeps it on upgrades and after an uninstall.
+  # A Secret with the keys `password`, `cluster-secret` and, for sidecars, `proxy-secret`. Without one, the chart creates
+  # a Secret from the next three values, or from random ones, and keeps it on upgrades and after an uninstall.
   existingSecret: ""
   password: ""
   clusterSecret: ""
+  proxySecret: ""
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. All client and peer ports then use only TLS.
   existingSecret: ""
   # Whether clients must present a certificate: "yes", "optional" or "no".
   authClients: "no"
+
+# A node may need shutdown-timeout (10 s) for its clients, and as long again for its archive. Raise both together.
+terminationGracePeriodSeconds: 60
 
 # Further lines of redraft.conf.
 configuration: |

@@ -11,6 +11,7 @@ umask 0077
   if [ -n "$ZONE" ] && known availability-zone; then echo "availability-zone $ZONE"; fi
   if [ "$NODE_ID" -le "${ARCHIVING_NODES:-0}" ]; then echo 'archive-dir /archive'; fi
   if known bootstrap; then echo 'bootstrap no'; fi
+  if [ -n "$PROXY_SECRET" ] && known proxy-secret; then printf 'proxy-secret "%s"\n' "$(quoted "$PROXY_SECRET")"; fi
   printf 'include %s\nnode-id %s\nrequirepass "%s"\ncluster-secret "%s"\n' /etc/redraft/conf/redraft.conf \
     "$NODE_ID" "$(quoted "$REDISCLI_AUTH")" "$(quoted "$CLUSTER_SECRET")"
 } >/run/redraft/redraft.conf

@@ -69,6 +69,7 @@ spec:
         {{- end }}
     spec:
       {{- include "redraft.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 60 }}
       {{- with include "redraft.serviceAccount" $ }}
       serviceAccountName: {{ . }}
       {{- end }}
@@ -138,6 +139,9 @@ spec:
             - name: CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ include "redraft.secret" . }}, key: cluster-secret}
+            - name: PROXY_SECRET
+              valueFrom:
+                secretKeyRef: {name: {{ include "redraft.secret" . }}, key: proxy-secret, optional: true}
             {{- if ne $zoneFrom "none" }}
             - name: ZONE
               valueFrom:

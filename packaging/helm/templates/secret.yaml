@@ -9,7 +9,7 @@ metadata:
     # The volumes outlive the release, and their data opens only with this password.
     helm.sh/resource-policy: keep
 data:
-  {{- range $key, $value := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret }}
+  {{- range $key, $value := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret "proxy-secret" .Values.auth.proxySecret }}
   {{- $given := $value | default "" | b64enc }}
   {{- if and $given (get $stored $key) (ne $given (get $stored $key)) }}
   {{- fail (printf "The %s cannot be changed with helm upgrade. See docs/operate/kubernetes.md" $key) }}

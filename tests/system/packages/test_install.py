@@ -11,7 +11,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parent.parent / "start"))
 
-from cluster import ADMIN, BUILD, ROOT, SERVER  # noqa: E402
+from cluster import ADMIN, BUILD, ROOT, SERVER, Cluster, Process  # noqa: E402
 from manual import pages  # noqa: E402
 from single import SingleNode  # noqa: E402
 
@@ -113,11 +113,23 @@ class Units(SingleNode):
             self.assertEqual(status(*options), 1)
         self.assertIn(status("--maxmemory", "lots", "--supervised", "systemd"), final)
 
+    def test_the_proxy_starts_with_its_unit_and_its_configuration(self):
+        unit = (BUILD / "packaging/redraft-proxy.service").read_text()
+        words = re.search(r"^ExecStart=/usr/bin/redraft-server (.*)", unit, re.MULTILINE)[1]
+        words = words.replace("/etc/redraft", str(ROOT / "packaging")).split()
+        with Cluster(1) as cluster:
+            proxy = Process(self.directory / "proxy", self.port, [
+                SERVER, *words, "--port", self.port, "--nodes", f"127.0.0.1:{cluster.nodes[0].port}", "--logfile", ""])
+            proxy.start()
+            self.addCleanup(proxy.kill)
+            proxy.wait_ready()
+            self.assertEqual(proxy.stop(), 0)
+
     @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze")
     def test_systemd_accepts_the_units(self):
-        for unit in ("redraft-server.service", "redraft-server@.service"):
+        for unit in ("redraft-server.service", "redraft-server@.service", "redraft-proxy.service"):
             text = (BUILD / "packaging" / unit).read_text()
-            self.assertNotRegex(text, "@(instance|options|of_instance)@")
+            self.assertNotRegex(text, "@(mode|instance|options|of_instance)@")
             with self.subTest(unit), tempfile.TemporaryDirectory() as directory:
                 path = Path(directory) / unit
                 path.write_text(text.replace("/usr/bin/redraft-server", str(SERVER)))

@@ -17,12 +17,14 @@ from pathlib import Path
 import yaml
 
 from admin.admin_tool import ask
-from cluster import ROOT, SERVER, Cluster, wait_for
+from cluster import ROOT, SERVER, Cluster, Process, wait_for
+from manual import pages
 from membership.machines import Machines, OwnNetwork, permitted
 from resp import Connection
 
 CHART = ROOT / "packaging/helm"
 PASSWORD = "with \"quotes\", $signs and \\ slashes"
+DOMAIN = ".shop.svc.cluster.local"
 PROGRAMS = {"PATH": f"{SERVER.parent}:{os.environ['PATH']}"}
 needs_root = unittest.skipUnless(permitted(), "needs root for a network of its own")
 
@@ -78,8 +80,8 @@ class Containers(Machines):
                               timeout=120)
 
 
-def probe(node, path):
-    with contextlib.closing(http.client.HTTPConnection(node.host, 8379, timeout=5)) as connection:
+def probe(node, path, port=8379):
+    with contextlib.closing(http.client.HTTPConnection(node.host, port, timeout=5)) as connection:
         connection.request("GET", path)
         return connection.getresponse().status
 
@@ -96,7 +98,7 @@ class Chart(unittest.TestCase):
     def test_secrets_are_never_made_from_values_that_are_not_text(self):
         self.assertNotEqual(helm("template", "db", **{"auth.password": 123456789}).returncode, 0)
         secrets = render(**{"auth.password": None, "auth.clusterSecret": None})["Secret", "db-redraft"]["data"]
-        self.assertEqual([len(base64.b64decode(secret)) for secret in set(secrets.values())], [48, 48])
+        self.assertEqual([len(base64.b64decode(secret)) for secret in set(secrets.values())], [48] * 3)
 
     def test_the_objects_fit_together(self):
         objects = render(**{"monitoring.enabled": True, "backup.enabled": True})
@@ -199,7 +201,7 @@ class Chart(unittest.TestCase):
         mounts = "|".join(mount["mountPath"] for mount in container["volumeMounts"])
 
         def localize(text):
-            return re.sub(rf"(?<![\w/])({mounts})\b", rf"{root}\1", text)
+            return re.sub(rf"(?<![\w/])({mounts})\b", rf"{root}\1", text) if mounts else text
         volumes = {volume["name"]: volume for volume in pod["volumes"]}
         for mount in container["volumeMounts"]:
             folder, volume = Path(localize(mount["mountPath"])), volumes.get(mount["name"], {})
@@ -227,6 +229,26 @@ class Chart(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
+    def run_sidecar(self, objects, pods):
+        """Runs the manual's sidecar on the last pod's machine, and kills the first node under it."""
+        text = pages.find("kubernetes.md", "initContainers:").replace(".redraft-nodes", ".db-redraft-nodes" + DOMAIN)
+        sidecar, = yaml.safe_load(re.sub(r"(?<=[ ,])redraft(?=-\d|,)", "db-redraft", text))["initContainers"]
+        self.assertEqual(sidecar["restartPolicy"], "Always")
+        pod = {"containers": [{**sidecar, "volumeMounts": []}], "volumes": []}
+        command, environment = self.container(objects, pod, pods.directory / "sidecar")
+        # The node on the same machine has the default ports.
+        command[-1] = command[-1].replace("8379", "8380").replace("--nodes", "--port 7000 --nodes")
+        machine = pods.machines[-1]
+        proxy = Process(pods.directory / "sidecar", 7000, machine.command(pods.names.command(command)),
+                        {**PROGRAMS, **environment})
+        proxy.start()
+        self.addCleanup(proxy.kill)
+        ready = sidecar["startupProbe"]["httpGet"]["path"]
+        wait_for(lambda: probe(pods.nodes[-1], ready, 8380) == 200, "ready sidecar")
+        pods.nodes[0].kill()
+        done = pods.execute(pods.nodes[-1], ["redis-cli", "-p", "7000", "GET", "k"], {"REDISCLI_AUTH": PASSWORD})
+        self.assertEqual((done.stdout, proxy.stop()), ("v\n", 0), proxy.log_tail())
+
     def run_release(self, tls):
         sizes = "\n".join(f"{name[2:]} {value}" for name, value in zip(Cluster.sizes[::2], Cluster.sizes[1::2]))
         objects = render(**{"auth.password": PASSWORD, "backup.enabled": True, "configuration": sizes,
@@ -249,6 +271,8 @@ class Chart(unittest.TestCase):
             self.run_job(objects, "bootstrap", pods)
             wait_for(lambda: all(probe(node, ready) == 200 for node in pods.nodes), "ready pods")
             self.assertEqual(through_the_service("SET", "k", "v"), "OK\n")
+            if not tls:
+                self.run_sidecar(objects, pods)
             for node in pods.nodes:
                 node.kill()
             pods.place(100)
@@ -308,11 +332,14 @@ class Compose(unittest.TestCase):
             containers = Containers(list(project["services"]))
             for node, service in zip(containers.nodes, project["services"].values()):
                 mount, = service["configs"]
-                file = containers.directory / "redraft.conf"
+                file = containers.directory / f"{mount['source']}.conf"
                 file.write_text(project["configs"][mount["source"]]["content"])
                 words = [str(file) if word == mount["target"] else word for word in service["command"]]
-                command = [str(ROOT / "packaging/entrypoint"), *words, "--dir", str(node.directory), *Cluster.sizes]
-                containers.run(node, command, {"SKIP_DROP_PRIVS": "1"})
+                if mount["source"] != "proxy":
+                    words += ["--dir", str(node.directory), *Cluster.sizes]
+                containers.run(node, [str(ROOT / "packaging/entrypoint"), *words], {"SKIP_DROP_PRIVS": "1"})
+            by_name = dict(zip(project["services"], containers.nodes))
+            node, service = by_name["redraft-3"], project["services"]["redraft-3"]
             check = ["sh", "-c", service["healthcheck"]["test"][1].replace("$$", "$")]
             self.assertNotEqual(containers.execute(node, check, service["environment"]).returncode, 0)
             with containers:
@@ -320,3 +347,8 @@ class Compose(unittest.TestCase):
                 with Connection(service["ports"][0]["target"], node.host) as connection:
                     connection.ask("AUTH", "a b")
                     self.assertEqual(connection.ask("INCR", "n"), 1)
+                port = project["services"]["proxy"]["ports"][0]["target"]
+                with Connection(port, by_name["proxy"].host) as connection:
+                    connection.ask("AUTH", "a b")
+                    by_name["redraft-1"].kill()
+                    self.assertEqual(connection.ask("INCR", "n"), 2)
