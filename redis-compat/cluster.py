@@ -8,6 +8,7 @@ import collections
 import contextlib
 import ctypes
 import functools
+import http.client
 import mmap
 import os
 import random
@@ -358,6 +359,39 @@ class Proxied(Cluster):
         for node, port in zip(self.nodes, free_ports(size)):
             node.proxy_port = port
             node.command += ["--proxy-port", str(port)]
+
+
+class StandaloneProxy(Process):
+    """`redraft-server proxy` for these nodes or ports, with an `http_port`. Use as a context manager."""
+
+    def __init__(self, nodes, *options, waits=True):
+        self.temporary, self.waits = tempfile.mkdtemp(prefix="proxy-"), waits
+        port, self.http_port = free_ports(2)
+        addresses = ",".join(f"{self.host}:{node}" if isinstance(node, int) else f"{node.host}:{node.port}"
+                             for node in nodes)
+        super().__init__(Path(self.temporary) / "proxy", port, [
+            SERVER, "proxy", "--nodes", addresses, "--port", port, "--http-port", self.http_port, *options])
+
+    def __enter__(self):
+        self.start()
+        Cluster.live.append(self)
+        wait_for(lambda: self.get("/readyz" if self.waits else "/livez")[0] == 200, "ready proxy")
+        return self
+
+    def __exit__(self, *_):
+        Cluster.live.remove(self)
+        self.kill()
+        shutil.rmtree(self.temporary, ignore_errors=True)
+
+    def get(self, path):
+        """Returns the status and the text of an HTTP response."""
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.http_port, timeout=20)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    def log_tails(self):
+        return f"--- proxy on port {self.port}\n{self.log_tail()}"
 
 
 class Growing(Cluster):

@@ -1,8 +1,10 @@
-"""Five libraries with their default settings work at one proxy port while the leader crashes: twice, or 20 times with
---long. No error may reach an application, and every job must run exactly once.
+"""Libraries with their default settings work while nodes fail, and every job must run exactly once. At a proxy port
+the leader crashes, and at a standalone proxy any node fails; no error may reach an application there. Behind HAProxy
+all nodes are restarted in turn. With --long each test has 20 faults or rounds.
 
-The applications are in defaults/, and never retry. Each produces the jobs 0, 1, 2 and so on until its standard input
-ends, and then prints "produced N". A job counts its runs in the hash runs:NAME.
+The applications are in defaults/, and never retry, except that with RECONNECTS redis-py repeats a command after a lost
+connection. Each produces the jobs 0, 1, 2 and so on until its standard input ends, and then prints "produced N". A job
+counts its runs in the hash runs:NAME.
 """
 
 import contextlib
@@ -16,13 +18,16 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from cluster import Proxied, die_with_parent, wait_for
+from cluster import Proxied, StandaloneProxy, die_with_parent, wait_for
+from libraries.haproxy import Balanced, needs_haproxy
+from membership.machines import OwnNetwork, permitted
 from npm import install
 from resp import Connection
-from sessions.failures import KILL, PAUSE_AND_KILL, fail_leader, wait_until_whole
+from sessions.failures import KILL, PARTITION, PAUSE, PAUSE_AND_KILL, REPLACE, TERMINATE, fail_leader, wait_until_whole
+from sessions.separate_machines import PROXY_SECRET, SeparateMachines
 
 HERE = Path(__file__).resolve().parent
-CRASHES = 20 if os.environ.get("REDRAFT_LONG") else 2
+LONG = bool(os.environ.get("REDRAFT_LONG"))
 # The producer of each application, and its worker if that is a process of its own.
 APPLICATIONS = {
     "redis-py": [[sys.executable, "redis_py.py"]],
@@ -36,22 +41,20 @@ COMPLAINT = re.compile(r"Error|ERROR|WARN|CRITICAL|Traceback|INDOUBT")
 
 
 class Defaults(unittest.TestCase):
-    def setUp(self):
+    def begin(self, port, own_port=None, names=APPLICATIONS, **environment):
+        """Starts the applications at `port`. The test itself connects to `own_port` if it is given."""
         install(HERE)
-        self.cluster = self.enterContext(Proxied(short_timeout=True))
-        self.home = self.cluster.followers()[0]
-        self.client = self.enterContext(Connection(self.home.proxy_port))
+        self.environment = {**os.environ, "PROXY_PORT": str(port), "REDIS_URL": f"redis://127.0.0.1:{port}",
+                            **environment}
+        self.client = self.enterContext(Connection(own_port or port))
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.processes = {name: [self.start(name, command) for command in commands]
-                          for name, commands in APPLICATIONS.items()}
+        self.processes = {name: [self.start(name, command) for command in APPLICATIONS[name]] for name in names}
 
     def start(self, name, command):
-        port = self.home.proxy_port
-        environment = {**os.environ, "PROXY_PORT": str(port), "REDIS_URL": f"redis://127.0.0.1:{port}"}
         with open(self.directory / name, "ab") as output:
             process = self.enterContext(subprocess.Popen(
-                command, env=environment, cwd=HERE / "defaults", stdin=subprocess.PIPE, stdout=output, stderr=output,
-                start_new_session=True, preexec_fn=die_with_parent))
+                command, env=self.environment, cwd=HERE / "defaults", stdin=subprocess.PIPE, stdout=output,
+                stderr=output, start_new_session=True, preexec_fn=die_with_parent))
 
         def kill_with_children():
             with contextlib.suppress(ProcessLookupError):
@@ -67,14 +70,14 @@ class Defaults(unittest.TestCase):
         found = []
         for name, processes in self.processes.items():
             output, statuses = self.output(name), [process.poll() for process in processes]
-            complaint = COMPLAINT.search(output)
+            complaint = None if "RECONNECTS" in self.environment else COMPLAINT.search(output)
             if complaint or any(status is not None for status in statuses):
                 start = max(0, complaint.start() - 200 if complaint else len(output) - 3000)
                 found.append(f"--- {name}, exit statuses {statuses}\n{output[start:start + 3000]}")
         return "\n".join(found)
 
     def wait_for_all(self, condition, what):
-        for name in APPLICATIONS:
+        for name in self.processes:
             wait_for(lambda: self.failures() or condition(name), f"{what} of {name}", 90, 0.1)
         if failures := self.failures():
             self.fail(failures)
@@ -83,7 +86,7 @@ class Defaults(unittest.TestCase):
         return self.client.ask("HLEN", f"runs:{name}")
 
     def wait_for_progress(self):
-        goals = {name: self.done(name) + 10 for name in APPLICATIONS}
+        goals = {name: self.done(name) + 10 for name in self.processes}
         self.wait_for_all(lambda name: self.done(name) >= goals[name], "progress")
 
     def produced(self, name):
@@ -91,22 +94,59 @@ class Defaults(unittest.TestCase):
         return line and int(line[1])
 
     def queued(self):
-        queues = ("redis-py:queue", "ioredis:queue", "ioredis:active", "bull:work:wait", "bull:work:active",
+        bull = self.environment.get("BULL_PREFIX", "bull")
+        queues = ("redis-py:queue", "ioredis:queue", "ioredis:active", f"{bull}:work:wait", f"{bull}:work:active",
                   "queue:default", "celery", "unacked")
         return self.client.ask("EXISTS", *queues)
 
-    def test_no_error_and_every_job_runs_once(self):
-        for fault in itertools.islice(itertools.cycle((KILL, PAUSE_AND_KILL)), CRASHES):
+    def survive(self, cluster, groups, spared, faults):
+        rounds = zip(range(20 if LONG else len(faults)), itertools.cycle(groups), itertools.cycle(faults))
+        for _, group, fault in rounds:
             self.wait_for_progress()
-            fail_leader(self.cluster, self.cluster.nodes, self.home, fault)
-            wait_until_whole(self.cluster.nodes)
+            fail_leader(cluster, group, spared, fault)
+            wait_until_whole(group)
+        self.check_jobs()
+
+    def test_at_a_proxy_port(self):
+        cluster = self.enterContext(Proxied(short_timeout=True))
+        home = cluster.followers()[0]
+        self.begin(home.proxy_port)
+        self.survive(cluster, [cluster.nodes], home, (KILL, PAUSE_AND_KILL))
+
+    def survive_every_fault(self, shards, **environment):
+        if not permitted():
+            self.skipTest("a partition needs root")
+        self.enterContext(OwnNetwork())
+        cluster = self.enterContext(SeparateMachines(shards))
+        self.begin(self.enterContext(StandaloneProxy(cluster.groups[-1], *PROXY_SECRET)).port, **environment)
+        self.survive(cluster, cluster.groups, None, (PARTITION, PAUSE_AND_KILL, PAUSE, TERMINATE, REPLACE))
+
+    def test_at_a_standalone_proxy(self):
+        self.survive_every_fault(1)
+
+    def test_at_a_standalone_proxy_with_three_shards(self):
+        self.survive_every_fault(3, BULL_PREFIX="{bull}")
+
+    @needs_haproxy
+    def test_rolling_restarts_behind_haproxy(self):
+        cluster = self.enterContext(Balanced())
+        self.begin(cluster.any_port, self.enterContext(StandaloneProxy(cluster.nodes)).port,
+                   ("redis-py", "ioredis", "bullmq", "sidekiq"), RECONNECTS="yes")
+        for node in cluster.nodes * (20 if LONG else 2):
+            self.wait_for_progress()
+            self.assertEqual(node.stop(), 0)
+            cluster.start()
+            wait_until_whole(cluster.nodes)
+        self.check_jobs()
+
+    def check_jobs(self):
         self.wait_for_progress()
         for producer, *_ in self.processes.values():
             producer.stdin.close()
         self.wait_for_all(self.produced, "last job")
         with contextlib.suppress(TimeoutError):  # the comparison below names the lost jobs
             self.wait_for_all(lambda name: self.done(name) >= self.produced(name) and not self.queued(), "empty queue")
-        for name in APPLICATIONS:
+        for name in self.processes:
             fields = self.client.ask("HGETALL", f"runs:{name}")
             runs = dict.fromkeys(range(self.produced(name)), 0)
             runs.update(zip(map(int, fields[::2]), map(int, fields[1::2])))

@@ -1,67 +1,58 @@
-"""Tests HAProxy in front of the cluster, configured as in docs/develop/connect.md. Clients that know one address must
-continue when a node is killed or paused."""
+"""Tests HAProxy in front of a cluster with a password, configured as in docs/develop/connect.md. Clients that know one
+address must continue when a node is killed or paused, and must stay connected while a command is slow."""
 
-import shutil
 import signal
-import subprocess
-import tempfile
 import unittest
-from pathlib import Path
 
-from cluster import ROOT, Proxied, die_with_parent, free_ports, wait_for
+from cluster import wait_for
+from libraries.haproxy import Balanced, needs_haproxy
 from resp import Connection
 
 
-def documented():
-    """The configuration in docs/develop/connect.md."""
-    page = (ROOT / "docs/develop/connect.md").read_text()
-    begin = page.index("    defaults\n")
-    end = page.index("\n\n", page.index("    listen followers\n"))
-    return "\n".join(line[4:] for line in page[begin:end].splitlines())
-
-
-@unittest.skipUnless(shutil.which("haproxy"), "HAProxy is installed for --long")
+@needs_haproxy
 class HaProxy(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Proxied(options=["--cluster-enabled", "no"], short_timeout=True))
-        ports = dict(zip((6379, 6380, 6381), free_ports(3)))
-        text = documented()
-        for old, new in ports.items():
-            text = text.replace(f"bind 127.0.0.1:{old}\n", f"bind 127.0.0.1:{new}\n")
-        for number, node in enumerate(self.cluster.nodes, 1):
-            text = text.replace(f"127.0.0.1:900{number}", f"127.0.0.1:{node.proxy_port}")
-            text = text.replace(f"127.0.0.1:700{number}", f"127.0.0.1:{node.port}")
-        self.any, self.leader, self.followers = ports.values()
-        file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "haproxy.cfg"
-        file.write_text(text + "\n")
-        haproxy = subprocess.Popen(["haproxy", "-db", "-f", file], stderr=subprocess.DEVNULL,
-                                   preexec_fn=die_with_parent)
-        self.addCleanup(haproxy.wait)
-        self.addCleanup(haproxy.kill)
+        self.cluster = self.enterContext(Balanced(["--cluster-enabled", "no"]))
+        self.admin = self.enterContext(Connection(self.cluster.followers()[0].proxy_port))
+        self.admin.ask("CONFIG", "SET", "requirepass", "password")
 
-    def wait_for_roles(self):
-        """HAProxy treats a node as healthy until its first check."""
-        for port, role in ((self.any, b"master"), (self.leader, b"master"), (self.followers, b"slave")):
-            wait_for(lambda: all(self.role(port) == role for _ in range(6)), f"{role} only through port {port}")
+    def connect(self, port, timeout=2):
+        client = Connection(port, timeout=timeout)
+        client.ask("AUTH", "password")
+        return client
 
     def role(self, port):
-        with Connection(port, timeout=2) as client:
+        with self.connect(port) as client:
             return client.ask("ROLE")[0]
 
+    def wait_for_roles(self):
+        """HAProxy treats a node as healthy until its first checks."""
+        cluster = self.cluster
+        for port, role in ((cluster.any_port, b"master"), (cluster.leader_port, b"master"),
+                           (cluster.followers_port, b"slave")):
+            wait_for(lambda: all(self.role(port) == role for _ in range(6)), f"{role} only through port {port}", 60)
+
     def writes(self, port):
-        with Connection(port, timeout=1) as client:
+        with self.connect(port, timeout=1) as client:
             return client.call("INCR", "n").raw.startswith(b":")
 
     def test_clients_with_one_address_survive_a_failover(self):
         for lose in (lambda node: node.kill(), lambda node: node.signal(signal.SIGSTOP)):
             self.wait_for_roles()
-            leader = self.cluster.wait_leader()
+            leader, = (node for node in self.cluster.nodes if self.role(node.port) == b"master")
             lose(leader)
-            for port in (self.any, self.leader):
-                wait_for(lambda: all(self.writes(port) for _ in range(6)), f"writes through port {port}")
+            for port in (self.cluster.any_port, self.cluster.leader_port):
+                wait_for(lambda: all(self.writes(port) for _ in range(6)), f"writes through port {port}", 60)
             self.wait_for_roles()
-            leader.signal(signal.SIGCONT)
-            self.cluster.start()
+            leader.signal(signal.SIGCONT) if leader.alive else leader.start()
+            wait_for(lambda: self.role(leader.port) == b"slave", "return of the node")
+
+    def test_a_slow_command_closes_no_client(self):
+        self.wait_for_roles()
+        ports = (self.cluster.any_port, self.cluster.leader_port, self.cluster.followers_port)
+        clients = [self.enterContext(self.connect(port, timeout=60)) for port in ports * 3]
+        self.admin.ask("DEBUG", "SLEEP", 4)
+        self.assertEqual([client.ask("PING") for client in clients], [b"PONG"] * len(clients))
 
 
 if __name__ == "__main__":

@@ -13,12 +13,13 @@ import time
 import unittest
 from pathlib import Path
 
-from cluster import Proxied, wait_for
+from cluster import Proxied, StandaloneProxy, wait_for
 from libraries.drive import LIBRARIES, Driver, OutputReader
 from npm import install
 from resp import Closed
 
 GOES_ON_WITHIN = 3.0  # seconds, counted from the election of the new leader
+IMPATIENT = {"valkey-glide (default)"}  # their default timeout is shorter than the replacement of a hung leader
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 
 
@@ -127,6 +128,28 @@ class Libraries(unittest.TestCase):
         self.clustered = True
         self.begin({"cluster", "plain"})
         self.run_all_failures()
+
+    def test_a_hung_leader_is_only_a_pause_at_a_proxy(self):
+        """With the timeout that the manual recommends, and with the defaults that it calls safe."""
+        self.clustered = True
+        self.cluster = self.enterContext(Proxied(short_timeout=True))
+        proxy = self.enterContext(StandaloneProxy(self.cluster.nodes))
+        self.drivers = [Driver(library, way, self.directory, [proxy.port], None)
+                        for library in LIBRARIES if library.installed(LONG) for way in ("plain", "default")]
+        self.enterContext(OutputReader(self.drivers))
+        self.wait_for_all(self.drivers, time.monotonic(), 5, 60)
+        began = time.monotonic()
+        for node in self.cluster.nodes:
+            self.fail_leader("stop", node)
+        for driver in self.drivers:
+            driver.stop()
+        with proxy.connect() as connection:
+            for driver in self.drivers:
+                with self.subTest(str(driver)):
+                    there = connection.ask("LRANGE", driver.key, 0, -1)
+                    self.assertEqual(len(there), len(set(there)), "twice")
+                    problems = {problem for when, _, problem in driver.results if problem and when > began}
+                    self.assertEqual(bool(problems), str(driver) in IMPATIENT, problems)
 
     @unittest.skipUnless(LONG, "phpredis and redisc are installed for --long")
     def test_followers_with_slots(self):

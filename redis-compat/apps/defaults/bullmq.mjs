@@ -2,9 +2,10 @@
 import { Queue, Worker } from 'bullmq';
 import { address, produce, watched } from './produce.mjs';
 
-const queue = new Queue('work', { connection: address }).on('error', console.error);
+const options = { connection: address, prefix: process.env.BULL_PREFIX ?? 'bull' };
+const queue = new Queue('work', options).on('error', console.error);
 const client = watched(await queue.client);
-const worker = new Worker('work', (job) => client.hincrby('runs:bullmq', job.data.number, 1), { connection: address });
+const worker = new Worker('work', (job) => client.hincrby('runs:bullmq', job.data.number, 1), options);
 worker.on('error', console.error).on('failed', (job, error) => console.error(error));
 worker.on('stalled', (id) => console.error(`Error: job ${id} has stalled`));
 watched(await worker.client);

@@ -6,12 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct timeval limit = {0, 500000};
+static struct timeval limit = {0, 500000};
+static int sets_timeout = 1;
 
 static redisContext* connected(int port) {
   redisContext* context = redisConnectWithTimeout("127.0.0.1", port, limit);
   if (context != NULL && context->err == 0) {
-    redisSetTimeout(context, limit);
+    if (sets_timeout) redisSetTimeout(context, limit);
     return context;
   }
   redisFree(context);
@@ -34,6 +35,8 @@ static int leader_port(char** ports, int count) {
 int main(int argc, char** argv) {
   redisContext* context = NULL;
   const int by_sentinel = strcmp(argv[1], "sentinel") == 0;
+  if (!by_sentinel) limit = (struct timeval){10, 0};
+  sets_timeout = strcmp(argv[1], "default") != 0;
   for (int number = 1;; number++) {
     if (context == NULL) context = connected(by_sentinel ? leader_port(argv + 3, argc - 3) : atoi(argv[3]));
     redisReply* reply = context == NULL ? NULL : redisCommand(context, "RPUSH %s %d", argv[2], number);

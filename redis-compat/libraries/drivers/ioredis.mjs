@@ -13,7 +13,8 @@ function telling(client) {
 }
 
 await work({
-  plain: () => telling(new Redis({ ...nodes[0], ...limits })),
+  default: () => telling(new Redis(nodes[0])),
+  plain: () => telling(new Redis({ ...nodes[0], socketTimeout: 10000 })),
   cluster: () => telling(new Redis.Cluster(nodes, { redisOptions: limits, slotsRefreshTimeout: 500 })),
   sentinel: () => telling(new Redis({ sentinels: nodes, name: 'mymaster', sentinelCommandTimeout: 500, ...limits })),
 }, (client, key, number) => {

@@ -2,11 +2,11 @@
 local redis = require 'redis'
 local socket = require 'socket'
 
-local _, key, port = ...
+local way, key, port = ...
 local client
 
 local function push(number)
-  client = client or redis.connect('127.0.0.1', tonumber(port), 0.5)
+  client = client or redis.connect('127.0.0.1', tonumber(port), way == 'plain' and 10 or nil)
   return client:rpush(key, number)
 end
 

@@ -16,7 +16,8 @@ function connected(client) {
 }
 
 await work({
-  plain: () => connected(createClient({ socket: { ...nodes[0], ...socket } })),
+  default: () => connected(createClient({ socket: nodes[0] })),
+  plain: () => connected(createClient({ socket: { ...nodes[0], ...socket, socketTimeout: 10000 } })),
   cluster: () => connected(createCluster({
     rootNodes: nodes.map((node) => ({ socket: node })),
     defaults: { socket },

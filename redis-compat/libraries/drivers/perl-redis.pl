@@ -11,7 +11,8 @@ my %limits = (cnx_timeout => 0.5, read_timeout => 0.5, write_timeout => 0.5, rec
 my %sentinels = map { ("sentinels_$_" => 0.5) } qw(cnx_timeout read_timeout write_timeout);
 
 sub connected {
-    return Redis->new(server => $nodes[0], %limits) if $way eq 'plain';
+    return Redis->new(server => $nodes[0]) if $way eq 'default';
+    return Redis->new(server => $nodes[0], %limits, read_timeout => 10) if $way eq 'plain';
     return Redis->new(sentinels => [@nodes], service => 'mymaster', %limits, %sentinels);
 }
 

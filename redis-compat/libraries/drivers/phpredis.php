@@ -3,10 +3,10 @@
 // master before.
 require __DIR__ . '/work.php';
 
-function connected(string $host, int $port): Redis
+function connected(string $host, int $port, float $limit = 0.5): Redis
 {
     $client = new Redis();
-    $client->connect($host, $port, 0.5, null, 0, 0.5);
+    $client->connect($host, $port, $limit, null, 0, $limit);
     return $client;
 }
 
@@ -27,7 +27,8 @@ function leader(array $ports): Redis
 
 $cluster = fn () => new RedisCluster(null, array_map(fn ($port) => "127.0.0.1:$port", $ports), 0.5, 0.5);
 work([
-    'plain' => fn () => connected('127.0.0.1', $ports[0]),
+    'default' => fn () => connected('127.0.0.1', $ports[0], 0),
+    'plain' => fn () => connected('127.0.0.1', $ports[0], 10),
     'cluster' => $cluster,
     'lasting' => $cluster,
     'sentinel' => fn () => leader($ports),

@@ -8,7 +8,8 @@ $nodes = array_map(fn ($port) => ['host' => '127.0.0.1', 'port' => $port] + $lim
 $sentinel = ['replication' => 'sentinel', 'service' => 'mymaster', 'parameters' => $limits];
 
 work([
-    'plain' => fn () => new Predis\Client($nodes[0]),
+    'default' => fn () => new Predis\Client(array_diff_key($nodes[0], $limits)),
+    'plain' => fn () => new Predis\Client(['read_write_timeout' => 10] + $nodes[0]),
     'cluster' => fn () => new Predis\Client($nodes, ['cluster' => 'redis', 'parameters' => $limits]),
     'sentinel' => fn () => new Predis\Client($nodes, $sentinel),
 ]);

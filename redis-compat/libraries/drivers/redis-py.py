@@ -14,8 +14,10 @@ limits = {"socket_timeout": 0.5}
 
 
 def connect():
+    if way == "default":
+        return Redis(*nodes[0])
     if way == "plain":
-        return Redis(*nodes[0], **limits)
+        return Redis(*nodes[0], socket_timeout=10)
     if way == "cluster":  # it tries an unresponsive node five times
         return RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes], socket_timeout=0.2)
     return Sentinel(nodes, sentinel_kwargs=limits, **limits).master_for("mymaster")

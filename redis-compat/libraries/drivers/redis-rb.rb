@@ -7,7 +7,8 @@ way, key, *ports = ARGV
 nodes = ports.map { |port| { host: '127.0.0.1', port: port.to_i } }
 limits = { timeout: 0.5 }
 connect = {
-  'plain' => -> { Redis.new(**nodes[0], **limits) },
+  'default' => -> { Redis.new(**nodes[0]) },
+  'plain' => -> { Redis.new(**nodes[0], timeout: 10) },
   'cluster' => -> { Redis.new(cluster: nodes.shuffle, **limits) },
   'sentinel' => -> { Redis.new(url: 'redis://mymaster', sentinels: nodes, **limits) }
 }[way]

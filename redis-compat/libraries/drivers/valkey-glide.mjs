@@ -7,7 +7,8 @@ const options = { addresses: nodes, requestTimeout: 500, advancedConfiguration: 
 
 Logger.init('off');
 await work({
-  plain: () => GlideClient.createClient(options),
+  default: () => GlideClient.createClient({ addresses: nodes }),
+  plain: () => GlideClient.createClient({ addresses: nodes, requestTimeout: 10000 }),
   cluster: () => GlideClusterClient.createClient({ ...options, lazyConnect: true }),
 }, (client, key, number) => client.rpush(key, [number]), (client, error) => {
   const silent = client instanceof GlideClusterClient && error instanceof TimeoutError;

@@ -27,7 +27,8 @@ NOT_RUN = {
     "README.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports",
         "./runtests": "runs this test",
-        "crash 6:": "sample output",
+        "restart:": "sample output",
+        "redraft-server proxy": "names a command",
         "redis-cli -c": "names a client",
     },
     "backup.md": {
@@ -36,9 +37,12 @@ NOT_RUN = {
     },
     "command-line.md": {"Usage:": "the output of the program"},
     "commands.md": {"redraft-admin ": "names a command"},
-    "configuration.md": {"redis-cli --cluster": "names a client", "redraft-admin bootstrap": "names a command"},
+    "configuration.md": {"redis-cli --cluster": "names a client", "redraft-admin bootstrap": "names a command",
+                         "redraft-server proxy": "names a command"},
+    "glossary.md": {"redraft-server proxy": "names a command"},
     "connect.md": {
         **dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+        "redraft-server proxy": "uses fixed ports; sessions/test_demo.py starts it with these options",
     },
     "deploy.md": {
         "initial-cluster 1=": "setUpClass configures these directives with its own addresses",

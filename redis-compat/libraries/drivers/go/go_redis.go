@@ -5,8 +5,10 @@ import "gopkg.in/redis.v5"
 func goRedis(way string) func(key string, number int) error {
 	var client redis.Cmdable
 	switch way {
+	case "default":
+		client = redis.NewClient(&redis.Options{Addr: addresses[0]})
 	case "plain":
-		client = redis.NewClient(&redis.Options{Addr: addresses[0], DialTimeout: limit, ReadTimeout: limit})
+		client = redis.NewClient(&redis.Options{Addr: addresses[0], ReadTimeout: proxyLimit})
 	case "cluster":
 		client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, DialTimeout: limit, ReadTimeout: limit})
 	case "sentinel":

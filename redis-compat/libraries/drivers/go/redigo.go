@@ -15,8 +15,10 @@ func dial(address string) (redis.Conn, error) { return redis.Dial("tcp", address
 
 // The Sentinel mode uses FZambia's package.
 func redigo(way string) func(key string, number int) error {
-	pool := &redis.Pool{Dial: func() (redis.Conn, error) { return dial(addresses[0]) }}
+	pool := &redis.Pool{Dial: func() (redis.Conn, error) { return redis.Dial("tcp", addresses[0]) }}
 	switch way {
+	case "plain":
+		pool.Dial = func() (redis.Conn, error) { return redis.Dial("tcp", addresses[0], redis.DialReadTimeout(proxyLimit)) }
 	case "cluster", "lasting":
 		return redigoCluster(way == "lasting")
 	case "sentinel":

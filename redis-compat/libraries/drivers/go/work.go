@@ -9,6 +9,7 @@ import (
 )
 
 const limit = 500 * time.Millisecond
+const proxyLimit = 10 * time.Second
 
 var addresses []string
 
