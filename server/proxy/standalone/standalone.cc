@@ -1,6 +1,8 @@
 #include "server/proxy/standalone/standalone.h"
 
 #include <fmt/format.h>
+#include <link.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -120,6 +122,24 @@ void Process::signalled() {
   tick_every(kStopPollEvery_ms);
 }
 
+// The start touches about 8 MB of read-only pages that a proxy never needs again: symbols, relocations and the
+// initialization of libraries. This unmaps them. The kernel maps a page again when it is used.
+void release_startup_pages() {
+  const auto release = [](dl_phdr_info* object, std::size_t, void*) {
+    const auto page = static_cast<std::uintptr_t>(sysconf(_SC_PAGESIZE));
+    for (const auto& segment : std::span(object->dlpi_phdr, object->dlpi_phnum)) {
+      if (segment.p_type != PT_LOAD || (segment.p_flags & PF_W) != 0) continue;
+      const std::uintptr_t start = object->dlpi_addr + segment.p_vaddr;
+      const std::uintptr_t first = (start + page - 1) / page * page;
+      const std::uintptr_t end = (start + segment.p_filesz) / page * page;
+      // If the call fails, the pages just stay mapped.
+      if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_DONTNEED);
+    }
+    return 0;
+  };
+  dl_iterate_phdr(release, nullptr);
+}
+
 Status serve(const replica::Settings& settings, const ProxyPort::Options& options) {
   if (!net::is_supervised(*settings.find("supervised")) && settings.values().daemonize) {
     if (const Status detached = net::daemonize(); !detached.ok()) return detached;
@@ -131,6 +151,7 @@ Status serve(const replica::Settings& settings, const ProxyPort::Options& option
   const net::PidFile pid_file(settings.values().pid_file);
   say::notice("Ready to accept connections");
   net::tell_service_manager("STATUS=Ready to accept connections\nREADY=1\n");
+  release_startup_pages();
   process.run();
   return Done{};
 }

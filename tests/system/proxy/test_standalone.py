@@ -218,6 +218,8 @@ class Options(unittest.TestCase):
         cluster.wait_leader().kill()
         self.assertEqual([client.ask("INCR", "n") for client in clients], [3, 4])
         self.assertIn(int(clients[1].ask("CLIENT", "INFO").split(b"laddr=127.0.0.1:")[1].split()[0]), ports)
+        if not SANITIZED:
+            self.assertLess(both.rss(), 20_000_000)
         self.assertEqual(both.stop(), 0)
 
     def test_it_says_why_it_is_refused(self):
@@ -239,10 +241,10 @@ class Options(unittest.TestCase):
 
     @unittest.skipIf(SANITIZED, "a sanitizer needs more memory")
     def test_an_idle_proxy_is_small(self):
-        cluster = self.enterContext(Cluster())
-        proxy = self.enterContext(StandaloneProxy(cluster.nodes))
-        self.enterContext(proxy.connect()).ask("SET", "k", "v")
-        self.assertLess(proxy.rss(), 20 << 20)
+        cluster = self.enterContext(Movable(3, 1))
+        proxy = self.enterContext(StandaloneProxy(cluster.groups[0]))
+        self.enterContext(proxy.connect()).ask("MSET", "a", 1, "b", 2, "c", 3)
+        self.assertLess(proxy.rss(), 20_000_000)
 
     def test_a_second_signal_ends_the_wait_for_a_client(self):
         cluster = self.enterContext(Cluster(1))
