@@ -253,7 +253,7 @@ class Package(BareDebian):
         self.assertEqual([line for line in told.read_text().splitlines() if line.startswith("restart")],
                          ["restart redraft-server@1.service", "restart redraft-server@2.service"])
         self.run_inside("apt-get", "purge", "-y", "redraft-server")
-        self.assertIn("stop redraft-server*.service", told.read_text())
+        self.assertIn("stop redraft-proxy.service redraft-server*.service", told.read_text())
         self.assertFalse(configuration.exists())
         self.assertFalse(enabled.is_symlink())
         self.assertFalse(self.path("/usr/bin/redraft-server").exists())
