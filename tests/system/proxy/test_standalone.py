@@ -4,6 +4,7 @@ fails or is replaced. REDRAFT_SEED seeds the clients."""
 import contextlib
 import itertools
 import random
+import re
 import shutil
 import signal
 import socket
@@ -24,6 +25,18 @@ from shards.sharded import ask
 from tls.certificates import Authority, SecureConnection
 
 SECRETS = ("--cluster-secret", "of the nodes", "--proxy-secret", "of the proxies")
+
+
+def tcp_counters(proxy, node, name):
+    """Returns one of the kernel's TCP counters for each connection from the proxy to the node."""
+    text = subprocess.check_output(["ss", "-HOtinp", f"dport = :{node.port}"], text=True)
+    found = [re.search(rf" {name}:(\d+)", line) for line in text.splitlines() if f"pid={proxy.pid}," in line]
+    return [int(match[1]) if match else 0 for match in found]
+
+
+def await_heartbeats(proxy, node):
+    before = sum(tcp_counters(proxy, node, "data_segs_in"))
+    wait_for(lambda: sum(tcp_counters(proxy, node, "data_segs_in")) >= before + 8, "heartbeats")
 
 
 class Faults(unittest.TestCase):
@@ -85,7 +98,7 @@ class Faults(unittest.TestCase):
         proxy, admin = self.enterContext(StandaloneProxy(cluster.nodes)), self.enterContext(cluster.connect())
         worker = self.enterContext(proxy.connect())
         worker.ask("PING")
-        time.sleep(1.5)  # lets the heartbeats pause; no assertion depends on it
+        wait_for(lambda: min(tcp_counters(proxy, cluster.nodes[0], "lastsnd")) > 500, "paused heartbeats")
         worker.send("BLPOP", "queue", 0)
         wait_for(lambda: admin.info("clients")["blocked_clients"] == "1", "blocked worker")
         proxy.signal(signal.SIGSTOP)
@@ -102,7 +115,7 @@ class Faults(unittest.TestCase):
         for number in range(3):
             publisher.ask("PUBLISH", "news", number)
             self.assertEqual(subscriber.read().plain(), [b"message", b"news", b"%d" % number])
-            time.sleep(0.5)  # the window for missed messages begins one tick before the last heartbeat
+            await_heartbeats(proxy, cluster.wait_leader())  # they prove that the subscriber has missed nothing
             fail_leader(cluster, cluster.nodes, None, PAUSE)
             self.assertEqual(subscriber.ask("PING"), [b"pong", b""])
 
