@@ -23,8 +23,8 @@ namespace redraft::net {
 
 class PolledSocket;
 
-// What the PolledSockets of one event loop share: the buffers for reading, the thread that sends heartbeats, and the
-// sockets that are being closed. It must outlive them.
+// Holds the read buffers, the heartbeat thread and the closing sockets for all PolledSockets of one event loop. It must
+// outlive them.
 class SocketGroup {
  public:
   // `wake` is called before a socket handles an event. It must not destroy a socket.

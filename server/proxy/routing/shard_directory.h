@@ -16,8 +16,8 @@ using store::ShardId;
 // whose owner it does not know.
 inline constexpr ShardId kOwnShard = 0;
 
-// What a proxy knows about the cluster's shards, from LeaderWatch. The owners of slots are
-// only hints: a leader refuses a request that belongs to another shard.
+// A proxy's routing table, which LeaderWatch updates. The owners of slots are only hints: a leader refuses a request
+// that belongs to another shard.
 class ShardDirectory {
  public:
   // The id of a cursor of FT.AGGREGATE equals the number of its shard modulo this.

@@ -150,8 +150,8 @@ class Node final : public Peers::Listener {
   std::uint64_t last_status_us_ = 0;
   std::uint64_t last_sample_us_ = 0;
   std::uint64_t stopping_since_us_ = 0;
-  std::uint64_t exit_by_us_ =
-      0;  // set when the node begins to close its clients, and the shutdown can no longer be aborted
+  // Set when the node begins to close its clients. The shutdown can then no longer be aborted.
+  std::uint64_t exit_by_us_ = 0;
   int exit_status_ = 0;
   bool stopped_ = false;                      // the host was told to stop
   std::vector<std::uint64_t> shutting_down_;  // the sessions that sent SHUTDOWN

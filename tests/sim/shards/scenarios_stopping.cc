@@ -128,7 +128,7 @@ void play_orderly_stop(Stage& stage) {
   stage.require(jobs == producer.successes[0], "a job is neither received nor queued");
 }
 
-// The leader is cut off from its peers, but not from the proxy, and goes on claiming to lead for seconds.
+// The leader is cut off from its peers, but not from the proxy. For seconds it still reports that it is the leader.
 void play_deposed_leader(Stage& stage) {
   Shard& shard = stage.home();
   Node& stubborn = *shard.nodes().front();
