@@ -49,5 +49,5 @@ compiled_together(net_unit multiplex net_tls net_transport net node_link proxy_c
 
 # This code is not on the path of a command, so it is optimized less. It has no precompiled header, because with g++
 # that would set the optimization level.
-compiled_together(cold_unit shard_map http_answers http redis_link tools CALLS_SCRIPTS)
+compiled_together(cold_unit shard_map http_answers http client redis_link tools CALLS_SCRIPTS)
 target_compile_options(cold_unit PRIVATE $<$<CONFIG:RelWithDebInfo>:-Og>)

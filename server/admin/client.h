@@ -36,7 +36,7 @@ class Client {
   explicit Client(const Endpoint& endpoint) : tls_(endpoint.login.tls), connection_(tls_.get()) {}
 
   std::shared_ptr<const net::tls::Context> tls_;
-  redis_link::BlockingClient connection_;
+  client::BlockingClient connection_;
 };
 
 }  // namespace redraft::admin

@@ -33,7 +33,7 @@ bool finds_drain_mark(const Node& node) {
 
 Node ask_member(const http::Member& member, Endpoint endpoint) {
   Node node{.member = member, .endpoint = std::move(endpoint), .info = {}, .error = {}};
-  const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(member.address);
+  const Result<client::ServerAddress> address = client::ServerAddress::parse(member.address);
   if (address) node.endpoint.address = *address;
   Result<http::Info> info = address ? ask_info(node.endpoint) : address.error();
   if (!info) {

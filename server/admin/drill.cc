@@ -20,9 +20,9 @@
 #include "base/unique_fd.h"
 #include "server/admin/command.h"
 #include "server/admin/interruption.h"
+#include "server/client/blocking_client.h"
 #include "server/http/info.h"
 #include "server/http/units.h"
-#include "server/redis_link/blocking_client.h"
 #include "server/replica/settings/settings_file.h"
 
 namespace redraft::admin {
@@ -95,7 +95,7 @@ class DrillNode {
 
   // Returns the response if its status is 200.
   [[nodiscard]] Result<std::string> get(std::string_view path) const {
-    redis_link::BlockingClient client;
+    client::BlockingClient client;
     Status sent = client.connect({"127.0.0.1", port_});
     if (sent) sent = client.send(fmt::format("GET {} HTTP/1.0\r\n\r\n", path));
     if (!sent) return sent.error();

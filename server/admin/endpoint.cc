@@ -24,7 +24,7 @@ std::string percent_decoded(std::string_view text) {
 }
 
 // Reads HOST, HOST:PORT or [IPV6]:PORT. A part that is missing keeps its value.
-void read_host_and_port(std::string_view text, redis_link::ServerAddress& address) {
+void read_host_and_port(std::string_view text, client::ServerAddress& address) {
   const std::size_t colon = text.rfind(':');
   if (colon != std::string_view::npos && !text.ends_with(']')) {
     address.port = text.substr(colon + 1);

@@ -5,14 +5,14 @@
 
 #include "base/result.h"
 #include "server/admin/command.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/tools/tool_options.h"
 
 namespace redraft::admin {
 
 // A server, and how to connect to it.
 struct Endpoint {
-  redis_link::ServerAddress address{"127.0.0.1", "6379"};
+  client::ServerAddress address{"127.0.0.1", "6379"};
   tools::ToolOptions login;
   std::chrono::seconds query_timeout{3};
   std::chrono::seconds change_timeout{60};

@@ -71,7 +71,7 @@ double work_done(const Result<Cluster>& group) {
 Endpoint endpoint_of_member(const Endpoint& login, const std::string& member) {
   Endpoint endpoint = login;
   endpoint.login.cluster = nullptr;
-  if (const auto address = redis_link::ServerAddress::parse(client_part(member))) endpoint.address = *address;
+  if (const auto address = client::ServerAddress::parse(client_part(member))) endpoint.address = *address;
   return endpoint;
 }
 

@@ -8,7 +8,7 @@ namespace redraft::admin {
 
 Result<Newcomer> Newcomer::parse(const std::string& text) {
   const std::size_t at = text.find('@');
-  const Result<redis_link::ServerAddress> parsed = redis_link::ServerAddress::parse(text.substr(0, at));
+  const Result<client::ServerAddress> parsed = client::ServerAddress::parse(text.substr(0, at));
   if (!parsed) return parsed.error();
   if (at == std::string::npos) return Newcomer{*parsed, {}};
   const std::int64_t port = resp::parse_int64(text.substr(at + 1)).value_or(0);

@@ -8,8 +8,8 @@ namespace redraft::admin {
 
 // A node that is to join the cluster, as a member or with its group.
 struct Newcomer {
-  redis_link::ServerAddress address;  // for clients
-  std::string peer_port;              // empty until it is known
+  client::ServerAddress address;  // for clients
+  std::string peer_port;          // empty until it is known
 
   // Parses HOST:PORT or HOST:PORT@PEER-PORT.
   [[nodiscard]] static Result<Newcomer> parse(const std::string& text);

@@ -212,7 +212,7 @@ Status NodeGroup::move_to_founder(const std::vector<Endpoint>& named) {
   for (const auto& [id, address] : listed) members_.push_back(address);
   if (listed.front().first == founder_id()) return Done{};
   const replica::MemberAddress& founder = members_.front();
-  std::vector<redis_link::ServerAddress> candidates{{founder.host, std::to_string(founder.port)}};
+  std::vector<client::ServerAddress> candidates{{founder.host, std::to_string(founder.port)}};
   const auto self = std::ranges::find(listed, founder_id(), [](const auto& one) { return one.first; });
   if (self != listed.end() && std::to_string(self->second.port) != endpoint_.address.port) {
     candidates.insert(candidates.begin(), {founder.host, endpoint_.address.port});
@@ -222,7 +222,7 @@ Status NodeGroup::move_to_founder(const std::vector<Endpoint>& named) {
   }
   const std::string field = fmt::format("member{}", listed.front().first);
   std::optional<Error> loading;
-  for (const redis_link::ServerAddress& address : candidates) {
+  for (const client::ServerAddress& address : candidates) {
     NodeGroup other = *this;
     other.endpoint_.address = address;
     const Status asked = other.refresh();

@@ -20,7 +20,7 @@ Result<Cluster> open_listed_shard(const http::Shard& shard, Endpoint endpoint,
   endpoint.login.shard = shard.id;
   Result<Cluster> best = refusal("no member is known");
   for (const std::string& text : shard.addresses) {
-    const Result<redis_link::ServerAddress> address = redis_link::ServerAddress::parse(text);
+    const Result<client::ServerAddress> address = client::ServerAddress::parse(text);
     if (address) endpoint.address = *address;
     Result<Cluster> cluster = address ? Cluster::open(endpoint) : address.error();
     if (!best || cluster) best = std::move(cluster);

@@ -11,8 +11,8 @@
 
 #include "base/result.h"
 #include "resp/parser.h"
+#include "server/client/blocking_client.h"
 #include "server/redis_link/batch.h"
-#include "server/redis_link/blocking_client.h"
 #include "server/redis_link/rdb_file.h"
 #include "server/redis_link/source.h"
 #include "server/replica/source_view.h"
@@ -64,7 +64,7 @@ class Replication {
   int interrupt_;
   Report report_;
   Source source_;
-  BlockingClient node_;
+  client::BlockingClient node_;
   std::string own_id_;                      // this cluster's master_replid
   std::string logged_position_;             // the position that the Raft log has, as text
   std::optional<StreamPosition> position_;  // the position up to which the stream was read

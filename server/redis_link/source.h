@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/redis_link/mapped_file.h"
 #include "server/redis_link/spool.h"
 
@@ -30,7 +30,7 @@ struct StreamPosition {
 class Source {
  public:
   struct Options {
-    ServerAddress address;
+    client::ServerAddress address;
     std::string user;
     std::string password;
     bool by_tls = false;
@@ -76,7 +76,7 @@ class Source {
   [[nodiscard]] Result<MappedFile> map_rdb(int file, std::uint64_t size);
 
   Options options_;
-  BlockingClient client_;
+  client::BlockingClient client_;
   std::string input_;  // unconsumed input from before the stream starts
   std::optional<Spool> spool_;
   std::string error_;

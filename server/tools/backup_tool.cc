@@ -44,7 +44,7 @@ class RateLimiter {
 };
 
 // Sets the options of the transfer. Returns false if the node cannot serve the backup alone.
-Result<bool> configure_backup(redis_link::BlockingClient& client, const BackupOptions& options) {
+Result<bool> configure_backup(client::BlockingClient& client, const BackupOptions& options) {
   std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
   if (options.single_shard) words.insert(words.end(), {"capa", "single-shard"});
   words.insert(words.end(), {"snapshot-only", "1"});
@@ -58,8 +58,8 @@ Result<bool> configure_backup(redis_link::BlockingClient& client, const BackupOp
   return true;
 }
 
-Result<snapshot::FileKey> receive_snapshot(redis_link::BlockingClient& client, std::uint64_t rate_mb,
-                                           OutputFile& output, const Progress& progress) {
+Result<snapshot::FileKey> receive_snapshot(client::BlockingClient& client, std::uint64_t rate_mb, OutputFile& output,
+                                           const Progress& progress) {
   RateLimiter limiter(rate_mb << 20);
   const std::uint64_t begin = output.size();
   snapshot::StreamCheck check;
@@ -148,7 +148,7 @@ Result<BackupSummary> back_up_shards(const ToolOptions& login, const BackupOptio
   return summary;
 }
 
-Result<BackupSummary> back_up_node(redis_link::BlockingClient& client, const BackupOptions& options) {
+Result<BackupSummary> back_up_node(client::BlockingClient& client, const BackupOptions& options) {
   OutputFile output(options.path);
   Status done = output.open();
   if (done) done = client.send(resp::encode_request({"SYNC"}));
@@ -159,7 +159,7 @@ Result<BackupSummary> back_up_node(redis_link::BlockingClient& client, const Bac
 }
 
 Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions& options) {
-  redis_link::BlockingClient client(login.tls.get());
+  client::BlockingClient client(login.tls.get());
   if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
   const Result<bool> alone = configure_backup(client, options);
   if (!alone) return alone.error();
@@ -192,8 +192,7 @@ Result<BackupSummary> back_up(const ToolOptions& login, const BackupOptions& opt
 
 std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
   if (arguments.empty() || arguments[0] != "--backup") return std::nullopt;
-  const Result<redis_link::ServerAddress> server =
-      redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
+  const Result<client::ServerAddress> server = client::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
         "Usage: redraft-server --backup HOST:PORT FILE|DIR|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass "

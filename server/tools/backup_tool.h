@@ -12,7 +12,7 @@
 namespace redraft::tools {
 
 struct BackupOptions {
-  redis_link::ServerAddress server;
+  client::ServerAddress server;
   std::string path;             // "-" means standard output
   std::uint64_t rate_mb = 100;  // megabytes per second; 0 means no limit
   bool allow_stale = false;

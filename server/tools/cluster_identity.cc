@@ -27,7 +27,7 @@ ClusterIdentity::ClusterIdentity(std::string_view info)
   }
 }
 
-Result<ClusterIdentity> ClusterIdentity::ask(redis_link::BlockingClient& client) {
+Result<ClusterIdentity> ClusterIdentity::ask(client::BlockingClient& client) {
   const Result<resp::Reply> reply = client.call({"INFO", "persistence", "replication", "raft", "shards"});
   if (!reply) return reply.error();
   if (reply->text.starts_with("LOADING ") || reply->text.starts_with("CLUSTERDOWN ")) {

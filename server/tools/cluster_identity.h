@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 
 namespace redraft::tools {
 
@@ -21,7 +21,7 @@ class ClusterIdentity {
   // Takes the text of INFO with the sections `replication`, `raft` and `shards`.
   explicit ClusterIdentity(std::string_view info);
   // Asks the server. If it refuses INFO or is no redraft node, the result is not `known`.
-  [[nodiscard]] static Result<ClusterIdentity> ask(redis_link::BlockingClient& client);
+  [[nodiscard]] static Result<ClusterIdentity> ask(client::BlockingClient& client);
 
   [[nodiscard]] bool known() const { return !group_.empty(); }
   // Returns true if `node` is in the group that this cluster has as that shard.

@@ -28,7 +28,7 @@ std::vector<std::string_view> format_options(const ExportOptions& options) {
 }
 
 // Sets the options of the transfer. Returns false if the node cannot serve the export alone.
-Result<bool> configure_export(redis_link::BlockingClient& client, const ExportOptions& options) {
+Result<bool> configure_export(client::BlockingClient& client, const ExportOptions& options) {
   std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
   std::ranges::copy(format_options(options), std::back_inserter(words));
   if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
@@ -41,7 +41,7 @@ Result<bool> configure_export(redis_link::BlockingClient& client, const ExportOp
 }
 
 // Returns the pieces of a node's RDB file, and verifies the checksum before it reports the end.
-RdbPieces verified_pieces(redis_link::BlockingClient& client, const Progress& progress) {
+RdbPieces verified_pieces(client::BlockingClient& client, const Progress& progress) {
   return [&client, progress, checksum = RdbChecksum()]() mutable -> Result<std::string> {
     Result<std::string> piece = receive_piece(client, progress);
     if (!piece) return piece;
@@ -51,7 +51,7 @@ RdbPieces verified_pieces(redis_link::BlockingClient& client, const Progress& pr
   };
 }
 
-Status export_node(redis_link::BlockingClient& client, const ExportOptions& options, OutputFile& target,
+Status export_node(client::BlockingClient& client, const ExportOptions& options, OutputFile& target,
                    ModuleNotes& notes) {
   if (Status sent = client.send(resp::encode_request({"SYNC"})); !sent) return sent;
   for (const RdbPieces next = notes.watch(verified_pieces(client, options.progress));;) {
@@ -95,7 +95,7 @@ std::string ExportSummary::text() const {
 }
 
 Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options) {
-  redis_link::BlockingClient client(login.tls.get());
+  client::BlockingClient client(login.tls.get());
   OutputFile target(options.path);
   ModuleNotes notes;
   std::uint64_t shards = 1;
@@ -117,8 +117,7 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
     std::fprintf(stderr, "%s\n", message.c_str());
     return 1;
   };
-  const Result<redis_link::ServerAddress> server =
-      redis_link::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
+  const Result<client::ServerAddress> server = client::ServerAddress::parse(arguments.size() < 3 ? "" : arguments[1]);
   if (!server) {
     return fail(
         "Usage: redraft-server --export HOST:PORT FILE|- [--for valkey|redis-7.0] [--user NAME] [--pass PASSWORD]\n"

@@ -11,7 +11,7 @@
 namespace redraft::tools {
 
 struct ExportOptions {
-  redis_link::ServerAddress server;
+  client::ServerAddress server;
   std::string path;        // "-" means standard output
   std::string format_for;  // "valkey", "redis-7.0", or empty for the newest Redis
   bool allow_stale = false;

@@ -16,9 +16,9 @@
 namespace redraft::tools {
 namespace {
 
+using client::ServerAddress;
 using redis_link::Items;
 using redis_link::RdbItem;
-using redis_link::ServerAddress;
 
 constexpr std::size_t kUnansweredMax = std::size_t{8} << 20;
 constexpr std::size_t kShardBatchSize = std::size_t{2} << 20;

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/redis_link/items.h"
 #include "server/tools/progress.h"
 #include "server/tools/shard_loader.h"
@@ -26,7 +26,7 @@ class Importer {
  public:
   struct Options {
     std::vector<std::string> paths;
-    redis_link::ServerAddress server;
+    client::ServerAddress server;
     ToolOptions login;
     Progress progress = {};             // if set, it replaces the lines on standard output
     std::chrono::seconds patience{60};  // how long to retry without progress
@@ -78,8 +78,8 @@ class Importer {
   void show_progress(std::uint64_t done, std::uint64_t size, bool last);
 
   Options options_;
-  redis_link::ServerAddress address_;
-  redis_link::BlockingClient client_;
+  client::ServerAddress address_;
+  client::BlockingClient client_;
   std::optional<ShardLoader> shards_;
   std::deque<Request> requests_;  // the unanswered requests, oldest first
   std::size_t sent_ = 0;          // how many of `requests_` have been sent on the current connection

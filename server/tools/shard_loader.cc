@@ -65,8 +65,8 @@ Status ShardLoader::retry(const std::function<Status()>& step) {
 }
 
 Status ShardLoader::find_shards() {
-  const redis_link::ServerAddress node = nodes_[next_node_++ % nodes_.size()];
-  redis_link::BlockingClient client(login_.tls.get());
+  const client::ServerAddress node = nodes_[next_node_++ % nodes_.size()];
+  client::BlockingClient client(login_.tls.get());
   client.set_timeout(kShardListTimeout_ms);
   if (Status connected = login_.log_in(client, node); !connected) return connected;
   if (Status expected = login_.expect_cluster_of(client); !expected) return expected;  // shards may have joined
@@ -82,15 +82,15 @@ Status ShardLoader::find_shards() {
 }
 
 Status ShardLoader::add_shard(const resp::Reply& description, const std::string& asked_host) {
-  Shard shard{{}, {}, redis_link::BlockingClient(login_.tls.get())};
+  Shard shard{{}, {}, client::BlockingClient(login_.tls.get())};
   for (const resp::Reply& node : value_in_map(description, "nodes").elements) {
     const std::string& endpoint = value_in_map(node, "endpoint").text;
     const std::string& ip = value_in_map(node, "ip").text;
     const std::int64_t tls_port = value_in_map(node, "tls-port").integer;
     const std::int64_t port = login_.tls != nullptr && tls_port != 0 ? tls_port : value_in_map(node, "port").integer;
     const std::string& host = endpoint.empty() || endpoint == "?" ? ip : endpoint;
-    const redis_link::ServerAddress address{host.empty() ? asked_host : host, std::to_string(port)};
-    if (std::ranges::count(nodes_, address.text(), &redis_link::ServerAddress::text) == 0) nodes_.push_back(address);
+    const client::ServerAddress address{host.empty() ? asked_host : host, std::to_string(port)};
+    if (std::ranges::count(nodes_, address.text(), &client::ServerAddress::text) == 0) nodes_.push_back(address);
     if (value_in_map(node, "role").text == "master") shard.leader = address;
     const std::string& id = value_in_map(node, "id").text;
     if (shard.name.empty() || id < shard.name) shard.name = id;

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/tools/tool_options.h"
 
 namespace redraft::tools {
@@ -37,7 +37,7 @@ class ShardLoader {
   using Replies = std::map<std::string, resp::Reply>;  // by the lowest node id of each shard
 
   // `nodes` are the main ports of one or more nodes.
-  ShardLoader(const ToolOptions& login, std::vector<redis_link::ServerAddress> nodes, std::chrono::seconds patience)
+  ShardLoader(const ToolOptions& login, std::vector<client::ServerAddress> nodes, std::chrono::seconds patience)
       : login_(login), patience_(patience), nodes_(std::move(nodes)) {}
 
   // Empties `requests`, and calls `answered` once for each of them.
@@ -49,8 +49,8 @@ class ShardLoader {
  private:
   struct Shard {
     std::string name;
-    redis_link::ServerAddress leader;
-    redis_link::BlockingClient client;
+    client::ServerAddress leader;
+    client::BlockingClient client;
     std::uint64_t db = 0;  // that is selected on the connection
   };
   using Positions = std::vector<std::size_t>;  // of requests
@@ -65,7 +65,7 @@ class ShardLoader {
 
   ToolOptions login_;
   std::chrono::seconds patience_;
-  std::vector<redis_link::ServerAddress> nodes_;  // all that were ever listed; they are asked in turn
+  std::vector<client::ServerAddress> nodes_;  // all that were ever listed; they are asked in turn
   std::size_t next_node_ = 0;
   std::vector<Shard> shards_;        // empty if they must be asked for
   std::vector<std::size_t> owners_;  // by slot: a position in `shards_`

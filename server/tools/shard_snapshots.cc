@@ -39,12 +39,12 @@ Result<resp::Reply> step_result(Result<resp::Reply> reply) {
   return Error{ErrorCode::kInvalid, fmt::format("the server refused REPLCONF or SYNC: {}", text)};
 }
 
-Result<resp::Reply> run_step(redis_link::BlockingClient& client, std::string_view step) {
+Result<resp::Reply> run_step(client::BlockingClient& client, std::string_view step) {
   return step_result(client.call({"REPLCONF", "shards", step}));
 }
 
 // Skips the replies that only confirm or keep the connection alive.
-Result<resp::Reply> receive_description(redis_link::BlockingClient& client) {
+Result<resp::Reply> receive_description(client::BlockingClient& client) {
   for (;;) {
     Result<resp::Reply> reply = step_result(client.receive());
     if (!reply || reply->type != ReplyType::kSimple) return reply;
@@ -61,7 +61,7 @@ class SnapshotRound {
   explicit SnapshotRound(const ToolOptions& login) : login_(login), coordinator_(login.tls.get()) {}
 
   // Connects to every leader, and sets the options of the transfers.
-  Status connect(const redis_link::ServerAddress& server, const std::vector<std::string_view>& format) {
+  Status connect(const client::ServerAddress& server, const std::vector<std::string_view>& format) {
     coordinator_.set_timeout(kStepTimeout_ms);
     Status connected = login_.log_in(coordinator_, server);
     if (connected) connected = login_.expect_cluster_of(coordinator_);
@@ -72,8 +72,8 @@ class SnapshotRound {
     for (const resp::Reply& leader : leaders->elements) {
       if (leader.elements.size() != 3) return unexpected_step_reply();
       const auto shard = static_cast<std::uint32_t>(leader.elements[0].integer);
-      const redis_link::ServerAddress address{leader.elements[1].text, std::to_string(leader.elements[2].integer)};
-      redis_link::BlockingClient client(login_.tls.get());
+      const client::ServerAddress address{leader.elements[1].text, std::to_string(leader.elements[2].integer)};
+      client::BlockingClient client(login_.tls.get());
       client.set_timeout(kStepTimeout_ms);
       login_.shard = shard;
       Status ready = login_.log_in(client, address);
@@ -152,7 +152,7 @@ class SnapshotRound {
   }
 
   ToolOptions login_;
-  redis_link::BlockingClient coordinator_;
+  client::BlockingClient coordinator_;
   std::vector<ShardStream> streams_;
   store::SlotSet served_;
   store::SlotSet assigned_;  // according to any shard
@@ -160,8 +160,7 @@ class SnapshotRound {
 
 }  // namespace
 
-Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login,
-                                                       const redis_link::ServerAddress& server,
+Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login, const client::ServerAddress& server,
                                                        const std::vector<std::string_view>& format) {
   Clock::time_point deadline = Clock::now() + kSnapshotsPatience;
   int locks = 0;

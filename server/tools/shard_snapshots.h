@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/store/slot_set.h"
 #include "server/tools/tool_options.h"
 
@@ -14,7 +14,7 @@ namespace redraft::tools {
 // A connection on which a shard's leader is about to send its snapshot in pieces (sync_reply.h).
 struct ShardStream {
   std::uint32_t shard = 0;
-  redis_link::BlockingClient client;
+  client::BlockingClient client;
   store::SlotSet slots = {};  // that the shard serves in the snapshot
 };
 
@@ -23,7 +23,7 @@ struct ShardStream {
 // the form of the files. Tries again for some seconds if a leader is missing or changes. `login` must outlive the
 // result.
 [[nodiscard]] Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login,
-                                                                     const redis_link::ServerAddress& server,
+                                                                     const client::ServerAddress& server,
                                                                      const std::vector<std::string_view>& format);
 
 [[nodiscard]] Error error_of_shard(std::uint32_t shard, const Error& error);

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/replica/cluster_errors.h"
 #include "server/tools/progress.h"
 
@@ -29,7 +29,7 @@ namespace redraft::tools {
 
 // Returns the next piece of the file, or an empty string at its end. The node sends empty status replies as keepalives
 // while it takes its snapshot.
-[[nodiscard]] inline Result<std::string> receive_piece(redis_link::BlockingClient& client, const Progress& progress) {
+[[nodiscard]] inline Result<std::string> receive_piece(client::BlockingClient& client, const Progress& progress) {
   for (;;) {
     Result<resp::Reply> reply = client.receive();
     if (!reply) return reply.error();

@@ -44,7 +44,7 @@ Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, V
   return options;
 }
 
-Status ToolOptions::log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const {
+Status ToolOptions::log_in(client::BlockingClient& client, const client::ServerAddress& address) const {
   if (Status connected = client.connect(address); !connected) return connected;
   if (stays_at_node) {
     // It is enough that this is the first command. The node may refuse it.
@@ -70,14 +70,14 @@ Status ToolOptions::log_in(redis_link::BlockingClient& client, const redis_link:
                   address.text())};
 }
 
-Status ToolOptions::expect_cluster_of(redis_link::BlockingClient& client) {
+Status ToolOptions::expect_cluster_of(client::BlockingClient& client) {
   Result<ClusterIdentity> identity = ClusterIdentity::ask(client);
   if (!identity) return identity.error();
   if (identity->known()) cluster = std::make_shared<const ClusterIdentity>(std::move(*identity));
   return Done{};
 }
 
-std::uint64_t count_shards(redis_link::BlockingClient& client) {
+std::uint64_t count_shards(client::BlockingClient& client) {
   const Result<resp::Reply> reply = client.call({"INFO", "cluster"});
   return reply ? resp::parse_uint64(redis_link::info_field(reply->text, "cluster_shards")).value_or(1) : 1;
 }

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/result.h"
+#include "server/client/blocking_client.h"
 #include "server/net/tls/context.h"
-#include "server/redis_link/blocking_client.h"
 #include "server/tools/cluster_identity.h"
 
 namespace redraft::tools {
@@ -33,12 +33,12 @@ struct ToolOptions {
   [[nodiscard]] static Result<ToolOptions> parse(std::span<const std::string> arguments, ValueOptions values = {},
                                                  Flags flags = {});
   // Connects and logs in. Returns kInvalid if the server refuses.
-  [[nodiscard]] Status log_in(redis_link::BlockingClient& client, const redis_link::ServerAddress& address) const;
+  [[nodiscard]] Status log_in(client::BlockingClient& client, const client::ServerAddress& address) const;
   // Makes `log_in` accept only the nodes of the cluster to which `client` is connected, unless that node does not tell.
-  [[nodiscard]] Status expect_cluster_of(redis_link::BlockingClient& client);
+  [[nodiscard]] Status expect_cluster_of(client::BlockingClient& client);
 };
 
 // Returns the number of shards in the server's cluster. A server that does not tell counts as one.
-[[nodiscard]] std::uint64_t count_shards(redis_link::BlockingClient& client);
+[[nodiscard]] std::uint64_t count_shards(client::BlockingClient& client);
 
 }  // namespace redraft::tools

@@ -12,12 +12,15 @@
 #include <thread>
 
 #include "base/unique_fd.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 #include "server/redis_link/source.h"
 #include "tests/tools/fake_server.h"
 
 namespace redraft::redis_link {
 namespace {
+
+using client::BlockingClient;
+using client::FakeServer;
 
 const BlockingClient::BackgroundTask kNoTask{.fd = [] { return -1; }, .run = [] {}};
 

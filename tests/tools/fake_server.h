@@ -10,9 +10,9 @@
 
 #include "base/check.h"
 #include "base/unique_fd.h"
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 
-namespace redraft::redis_link {
+namespace redraft::client {
 
 // A listening socket with one blocking connection, through which a test plays the server.
 class FakeServer {
@@ -63,4 +63,4 @@ class FakeServer {
   UniqueFd connection_;
 };
 
-}  // namespace redraft::redis_link
+}  // namespace redraft::client

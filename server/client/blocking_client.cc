@@ -1,4 +1,4 @@
-#include "server/redis_link/blocking_client.h"
+#include "server/client/blocking_client.h"
 
 #include <fmt/core.h>
 #include <netdb.h>
@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "resp/request.h"
 
-namespace redraft::redis_link {
+namespace redraft::client {
 namespace {
 
 constexpr int kBackgroundInterval_ms = 1000;
@@ -237,4 +237,4 @@ Result<std::vector<resp::Reply>> BlockingClient::exchange(std::string_view pipel
   return replies;
 }
 
-}  // namespace redraft::redis_link
+}  // namespace redraft::client

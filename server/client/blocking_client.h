@@ -16,7 +16,7 @@
 #include "server/net/tls/codec.h"
 #include "server/net/tls/context.h"
 
-namespace redraft::redis_link {
+namespace redraft::client {
 
 struct ServerAddress {
   std::string host;
@@ -89,4 +89,4 @@ class BlockingClient {
   std::string input_;                       // bytes that were received and not yet parsed
 };
 
-}  // namespace redraft::redis_link
+}  // namespace redraft::client
