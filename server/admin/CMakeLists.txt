@@ -1,7 +1,7 @@
 # redraft-admin, the operator's tool.
 add_library(admin
-  backups.cc certificates.cc client.cc cluster.cc command.cc commands.cc comparison.cc configuration.cc console.cc
-  drill.cc endpoint.cc help.cc interruption.cc log_search.cc members.cc migration.cc read_progress.cc report.cc
+  backups.cc certificates.cc cluster.cc command.cc commands.cc comparison.cc configuration.cc console.cc
+  drill.cc endpoint.cc help.cc log_search.cc members.cc migration.cc read_progress.cc report.cc
   newcomer.cc status.cc upgrade.cc)
 target_sources(admin PRIVATE rebalance.cc shard_check.cc shard_commands.cc shards.cc traffic.cc)
 target_sources(admin PRIVATE bootstrap.cc node_group.cc restore_cluster.cc restore_source.cc)

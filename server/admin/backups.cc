@@ -4,8 +4,8 @@
 
 #include <fmt/core.h>
 
-#include "server/admin/client.h"
 #include "server/admin/drill.h"
+#include "server/admin/endpoint.h"
 #include "server/admin/handlers.h"
 #include "server/admin/read_progress.h"
 #include "server/admin/recover.h"
@@ -40,7 +40,7 @@ void add_restored_point(const tools::RestoreSummary& summary, Json& json) {
 
 // A transfer tolerates long pauses, so this checks first that the node answers within the time for a query.
 Result<Endpoint> answering_node(const Arguments& arguments) {
-  Result<Endpoint> node = Endpoint::of_node(arguments);
+  Result<Endpoint> node = endpoint_of_node(arguments);
   Result<Client> client = node ? Client::open(*node) : node.error();
   if (const auto replies = client ? client->call_all({{"PING"}}) : client.error(); !replies) return replies.error();
   return node;

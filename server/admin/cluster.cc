@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -82,7 +82,7 @@ int Node::level() const {
 }
 
 Result<Cluster> Cluster::open(const Arguments& arguments) {
-  const Result<Endpoint> first = Endpoint::of_node(arguments);
+  const Result<Endpoint> first = endpoint_of_node(arguments);
   if (!first) return first.error();
   return open(*first);
 }
@@ -115,16 +115,16 @@ Status Cluster::ask_any_node() {
   // From now on, every connection must reach a member of this group.
   if (const auto found = identity(); found->known()) {
     first_.login.cluster = found;
-    first_.login.shard = tools::ClusterIdentity::kSameGroup;
+    first_.login.shard = client::ClusterIdentity::kSameGroup;
     endpoint_.login = first_.login;
   }
   return Done{};
 }
 
-std::shared_ptr<const tools::ClusterIdentity> Cluster::identity() const {
+std::shared_ptr<const client::ClusterIdentity> Cluster::identity() const {
   std::string text = "\n";
   for (const http::Info::Field& field : view_.fields()) text += field.name + ":" + field.value + "\r\n";
-  return std::make_shared<const tools::ClusterIdentity>(text);
+  return std::make_shared<const client::ClusterIdentity>(text);
 }
 
 void Cluster::ask_members() {
@@ -199,7 +199,7 @@ Result<resp::Reply> Cluster::call(const Request& request) {
       reply = opened.error();
     }
     if (reply || !is_transient(reply.error()) || steady_clock::now() >= deadline) return reply;
-    if (const Status paused = pause_briefly(); !paused) return paused.error();
+    if (const Status paused = client::pause_briefly(); !paused) return paused.error();
     static_cast<void>(survey());  // if no node answers, the next attempt fails and says so
   }
 }
@@ -221,7 +221,7 @@ Status Cluster::wait_until(std::string_view what, const std::function<bool(const
     if (steady_clock::now() >= deadline) {
       return refusal(fmt::format("Timed out after {} s waiting until {}", first_.change_timeout.count(), what));
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/admin/client.h"
+#include "server/admin/endpoint.h"
 #include "server/http/members.h"
 
 namespace redraft::admin {
@@ -56,7 +56,7 @@ class Cluster {
   // Returns the node from which `view` comes.
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   // Returns the groups of the cluster according to `view`.
-  [[nodiscard]] std::shared_ptr<const tools::ClusterIdentity> identity() const;
+  [[nodiscard]] std::shared_ptr<const client::ClusterIdentity> identity() const;
   [[nodiscard]] bool first_is_removed() const { return first_is_removed_; }
   // Returns whether this group was a shard, but is detached or fenced or has left. It does not speak for the others.
   [[nodiscard]] bool is_outside() const;

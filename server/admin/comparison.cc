@@ -7,7 +7,7 @@
 
 #include "base/plain_text.h"
 #include "resp/number.h"
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -131,7 +131,7 @@ Status Comparison::compare_database(const std::string& db, std::uint64_t keys_ma
     for (int attempt = 0; !keys.empty(); ++attempt) {
       constexpr int kAttempts = 5;
       if (attempt == kAttempts) return refusal(fmt::format("The key '{}' in {} differs", plain_text(keys.front()), db));
-      if (Status ready = attempt == 0 ? check_interrupted() : catch_up_(); !ready) return ready;
+      if (Status ready = attempt == 0 ? client::check_interrupted() : catch_up_(); !ready) return ready;
       Result<std::vector<std::string>> different = find_differences(keys);
       if (!different) return different.error();
       keys = std::move(*different);

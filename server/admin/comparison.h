@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "server/admin/client.h"
+#include "server/admin/endpoint.h"
 
 namespace redraft::admin {
 

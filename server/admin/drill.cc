@@ -19,8 +19,8 @@
 
 #include "base/unique_fd.h"
 #include "server/admin/command.h"
-#include "server/admin/interruption.h"
 #include "server/client/blocking_client.h"
+#include "server/client/interruption.h"
 #include "server/http/info.h"
 #include "server/http/units.h"
 #include "server/replica/settings/settings_file.h"
@@ -89,7 +89,7 @@ class DrillNode {
         return refusal("The restored node ended. Its server log:\n" + (log ? *log : log.error().message));
       }
       if (get("/readyz/read")) return Done{};
-      if (Status paused = pause_briefly(); !paused) return paused;
+      if (Status paused = client::pause_briefly(); !paused) return paused;
     }
   }
 
@@ -173,7 +173,7 @@ Status restore_and_count(tools::RestoreSource& source, const std::string& direct
 }  // namespace
 
 Status run_drill(tools::RestoreSource& source, Console& console) {
-  defer_interruptions();
+  client::defer_interruptions();
   const char* const parent = std::getenv("TMPDIR");
   std::string directory =
       fmt::format("{}/redraft-drill.XXXXXX", parent != nullptr && *parent != '\0' ? parent : "/tmp");

@@ -80,13 +80,13 @@ Result<Endpoint> complete(Endpoint endpoint, const Arguments& arguments, bool us
 
 }  // namespace
 
-Status Endpoint::check_syntax(const Arguments& arguments) {
+Status check_endpoint_syntax(const Arguments& arguments) {
   Endpoint endpoint;
   const Result<bool> read = arguments.has("--url") ? read_url(arguments.text("--url"), endpoint) : false;
   return read ? check_port(arguments.text("--port", endpoint.address.port)) : read.error();
 }
 
-Result<Endpoint> Endpoint::of_node(const Arguments& arguments) {
+Result<Endpoint> endpoint_of_node(const Arguments& arguments) {
   Endpoint endpoint;
   if (const char* password = std::getenv("REDISCLI_AUTH")) endpoint.login.password = password;
   const Result<bool> url_uses_tls = arguments.has("--url") ? read_url(arguments.text("--url"), endpoint) : false;
@@ -99,7 +99,7 @@ Result<Endpoint> Endpoint::of_node(const Arguments& arguments) {
   return result;
 }
 
-Result<Endpoint> Endpoint::of_source(const Arguments& arguments, std::string_view text) {
+Result<Endpoint> endpoint_of_source(const Arguments& arguments, std::string_view text) {
   Endpoint endpoint;
   if (const char* password = std::getenv("REDRAFT_SOURCE_AUTH")) endpoint.login.password = password;
   const bool is_url = text.find("://") != std::string_view::npos;

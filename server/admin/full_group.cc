@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "server/admin/interruption.h"
 #include "server/admin/status.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -100,7 +100,7 @@ Status wait_for_full_group(const Endpoint& node, std::size_t voters, const std::
       invite_waiting_nodes(*group, members);
       invited_at = steady_clock::now();
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 
@@ -115,7 +115,7 @@ Status finish_healthy(const Endpoint& node, Console& console) {
       add_shards_json(*shards, console.json());
       return is_healthy ? Status(Done{}) : refusal("The group is back and full, but the cluster has other problems");
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 

@@ -60,7 +60,7 @@ class Parser {
       if (option->count() > 0) arguments.set(key, option->results());
     }
     Console console(arguments.has("--json"), arguments.has("--yes"));
-    if (const Status valid = Endpoint::check_syntax(arguments); !valid) {
+    if (const Status valid = check_endpoint_syntax(arguments); !valid) {
       return console.finish(console.usage_error(valid.error().message));
     }
     const auto command = std::ranges::find(all_commands(), name_of(selected()), &Command::name);

@@ -8,9 +8,9 @@
 #include <tuple>
 
 #include "server/admin/handlers.h"
-#include "server/admin/interruption.h"
 #include "server/admin/newcomer.h"
 #include "server/admin/shards.h"
+#include "server/client/interruption.h"
 #include "server/commands/feature_level.h"
 
 namespace redraft::admin {
@@ -211,7 +211,7 @@ Status wait_for_quorum_without(Cluster& cluster, const std::string& id) {
     if (2 * static_cast<std::size_t>(caught_up) > voters.size()) return Done{};
     if (std::chrono::steady_clock::now() >= deadline)
       return refusal("Timed out waiting until the other voters have caught up");
-    Status again = pause_briefly();
+    Status again = client::pause_briefly();
     if (again) again = cluster.survey();
     if (!again) return again;
   }
@@ -312,7 +312,7 @@ Status check_new_member(const Cluster& cluster, Client& client, const std::strin
   const bool is_foreign =
       info.text("raft_role").empty() || info.text("raft_role") == "removed" ||
       (info.number("raft_nodes") != 0 &&
-       !cluster.identity()->contains(tools::ClusterIdentity(reply->text), tools::ClusterIdentity::kSameGroup));
+       !cluster.identity()->contains(client::ClusterIdentity(reply->text), client::ClusterIdentity::kSameGroup));
   if (!is_foreign || info.text("loading") == "1") return Done{};
   return refusal(
       fmt::format("The server at {} does not wait to join. Start it with an empty directory and --join wait", address));

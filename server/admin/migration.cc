@@ -7,7 +7,7 @@
 #include "server/admin/cluster.h"
 #include "server/admin/comparison.h"
 #include "server/admin/handlers.h"
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -78,13 +78,13 @@ class Migration {
     if (done) done = catch_up();
     if (done) done = check_memory();
     if (!done) return done;
-    defer_interruptions();
+    client::defer_interruptions();
     Fence fence(source_);
     done = fence.raise(*redis_, console_);
     if (done) console_.note("The Redis refuses writes now. Comparing the data");
     if (done) done = compare(keys_max);
     if (done) done = catch_up();
-    if (done) done = check_interrupted();
+    if (done) done = client::check_interrupted();
     if (!done) {
       const Status lowered = fence.lower();
       return refusal(fmt::format(
@@ -154,7 +154,7 @@ class Migration {
   }
 
   // Any node can become the leader, which is the node that connects to the source.
-  Status set_source_login(const tools::ToolOptions& login) {
+  Status set_source_login(const client::Login& login) {
     for (const Node& node : cluster_.nodes()) {
       if (!node.answered() && source_.login.password.empty()) continue;
       Result<Client> client = node.answered() ? Client::open(node.endpoint) : refusal(node.error);
@@ -211,7 +211,7 @@ class Migration {
       if (error.empty() || info->number("master_sync_in_progress") != 0) working_at = now;
       if (now > working_at + source_.change_timeout)
         return refusal(fmt::format("The replication link is down: {}", error));
-      if (Status paused = pause_briefly(); !paused) return paused;
+      if (Status paused = client::pause_briefly(); !paused) return paused;
     }
   }
 
@@ -273,7 +273,7 @@ class Migration {
 }  // namespace
 
 Status migrate(const Arguments& arguments, Console& console) {
-  const Result<Endpoint> source = Endpoint::of_source(arguments, arguments.text("REDIS"));
+  const Result<Endpoint> source = endpoint_of_source(arguments, arguments.text("REDIS"));
   if (!source) return source.error();
   const bool cuts_over = !arguments.has("--no-cutover");
   if (Status possible = cuts_over ? console.check_can_confirm() : Done{}; !possible) return possible;

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "server/admin/client.h"
+#include "server/admin/endpoint.h"
 
 namespace redraft::admin {
 

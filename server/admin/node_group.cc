@@ -13,8 +13,8 @@
 #include "base/file_system.h"
 #include "base/hex.h"
 #include "resp/number.h"
-#include "server/admin/interruption.h"
 #include "server/admin/status.h"
+#include "server/client/interruption.h"
 #include "server/http/units.h"
 #include "server/net/clock.h"
 #include "server/net/entropy.h"
@@ -49,20 +49,20 @@ Result<resp::Reply> ask_bootstrap_status(Client& client) {
 }
 
 // Returns the logins that a node may accept in the course of a restore.
-std::vector<tools::ToolOptions> logins_to_try(const Arguments& arguments, const tools::ToolOptions& given) {
-  std::vector<tools::ToolOptions> logins(2, given);
+std::vector<client::Login> logins_to_try(const Arguments& arguments, const client::Login& given) {
+  std::vector<client::Login> logins(2, given);
   const char* const password = std::getenv("REDRAFT_RESTORED_AUTH");
   logins[1].user = arguments.text("--restored-user");
   logins[1].password = arguments.text("--restored-pass", password == nullptr ? "" : password);
-  std::erase_if(logins, [](const tools::ToolOptions& login) { return login.password.empty(); });
-  tools::ToolOptions& anonymous = logins.emplace_back(given);
+  std::erase_if(logins, [](const client::Login& login) { return login.password.empty(); });
+  client::Login& anonymous = logins.emplace_back(given);
   anonymous.user.clear();
   anonymous.password.clear();
   return logins;
 }
 
 Result<std::vector<Endpoint>> endpoints_in_nodes(const Arguments& arguments, Console& console) {
-  const Result<Endpoint> common = Endpoint::of_node(arguments);
+  const Result<Endpoint> common = endpoint_of_node(arguments);
   if (!common) return common.error();
   if (!arguments.has("--nodes")) return std::vector{*common};
   std::vector<Endpoint> endpoints;
@@ -123,7 +123,7 @@ Status send_data_file(FileSystem& files, const std::string& directory, const Fil
       if ((*replies)[i].type == resp::Reply::Type::kError) return refusal((*replies)[i].text);
       sent(pieces[i].back().size());
     }
-    if (Status running = check_interrupted(); !running) return running;
+    if (Status running = client::check_interrupted(); !running) return running;
   }
   return Done{};
 }
@@ -147,7 +147,7 @@ Status poll_until_done(std::chrono::seconds timeout, Console& console,
       console.note("Waiting. " + (noted = reason));
       next_note = steady_clock::now() + std::chrono::seconds(5);
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 
@@ -161,7 +161,7 @@ std::string RestoreRecord::text() const {
                      began_ms, shard, groups, index, time_ms, bytes);
 }
 
-NodeGroup::NodeGroup(Endpoint endpoint, std::vector<tools::ToolOptions> logins)
+NodeGroup::NodeGroup(Endpoint endpoint, std::vector<client::Login> logins)
     : endpoint_(std::move(endpoint)), logins_(std::move(logins)) {}
 
 Result<std::vector<NodeGroup>> NodeGroup::find_all(const Arguments& arguments, Console& console) {

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "server/admin/client.h"
 #include "server/admin/console.h"
+#include "server/admin/endpoint.h"
 #include "server/replica/peers/member_address.h"
 
 // The groups that wait for a cluster (`bootstrap no`), and the steps that bring restored data to one:
@@ -85,7 +85,7 @@ class NodeGroup {
   [[nodiscard]] std::chrono::seconds patience() const;
 
  private:
-  NodeGroup(Endpoint endpoint, std::vector<tools::ToolOptions> logins);
+  NodeGroup(Endpoint endpoint, std::vector<client::Login> logins);
 
   [[nodiscard]] Result<Client> connect();
   [[nodiscard]] Status move_to_founder(const std::vector<Endpoint>& named);
@@ -94,8 +94,8 @@ class NodeGroup {
   [[nodiscard]] Error failure(std::string_view action, const Error& error) const;
 
   Endpoint endpoint_;
-  std::vector<tools::ToolOptions> logins_;  // the one that was last accepted is first
-  http::Info status_;                       // the reply to CLUSTER BOOTSTRAP STATUS
+  std::vector<client::Login> logins_;  // the one that was last accepted is first
+  http::Info status_;                  // the reply to CLUSTER BOOTSTRAP STATUS
   std::vector<replica::MemberAddress> members_;
   std::string sent_;          // the record that `send` has sent
   bool has_cluster_ = false;  // some member has or is joining one

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -30,7 +30,7 @@ class CountedFile final : public File {
       : file_(std::move(file)), count_(std::move(count)) {}
 
   Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) override {
-    if (const Status running = check_interrupted(); !running) return running.error();
+    if (const Status running = client::check_interrupted(); !running) return running.error();
     Result<std::size_t> read = file_->read_at(offset, into);
     if (read) count_(*read);
     return read;

@@ -7,7 +7,7 @@
 #include <cmath>
 #include <set>
 
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -63,7 +63,7 @@ Status wait_for_moves(Cluster& contact, double total, Console& console) {
                       "redraft-admin status, and run this command again to keep waiting",
                       timeout.count(), left));
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 

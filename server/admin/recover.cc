@@ -7,7 +7,7 @@
 #include <tuple>
 
 #include "server/admin/full_group.h"
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 #include "server/tools/offline_tools.h"
 
 namespace redraft::admin {
@@ -76,7 +76,7 @@ Status restart_survivor(const Survivor& survivor, const std::string& action) {
                       "See its log, and run this command again when it is up",
                       address));
     }
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 
@@ -148,7 +148,7 @@ Result<std::vector<Survivor>> compare_members(const Cluster& group, const Surviv
 
 Status recover_running_group(const Arguments& arguments, Console& console) {
   if (arguments.has("--detached")) return console.usage_error("--detached needs the directory of a stopped node");
-  Result<Endpoint> named = Endpoint::of_node(arguments);
+  Result<Endpoint> named = endpoint_of_node(arguments);
   if (!named) return named.error();
   named->login.stays_at_node = true;
   const Result<Cluster> group = Cluster::open(*named);

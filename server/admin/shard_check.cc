@@ -7,9 +7,9 @@
 
 #include "base/plain_text.h"
 #include "server/admin/handlers.h"
-#include "server/admin/interruption.h"
 #include "server/admin/shards.h"
 #include "server/admin/traffic.h"
+#include "server/client/interruption.h"
 #include "server/commands/feature_level.h"
 #include "server/http/units.h"
 
@@ -35,7 +35,7 @@ struct ShardingCheck {
 Result<TrafficAnalysis> watch_traffic(Client client, CheckClock::time_point deadline) {
   TrafficAnalysis analysis;
   for (bool is_last = false; !is_last;) {
-    is_last = !pause_briefly() || CheckClock::now() >= deadline;
+    is_last = !client::pause_briefly() || CheckClock::now() >= deadline;
     Result<resp::Reply> line = client.call({"CLIENT", "ID"});
     for (; line && line->type == resp::Reply::Type::kSimple; line = client.receive()) analysis.add_line(line->text);
     if (!line) return line.error();
@@ -166,7 +166,7 @@ Status check_sharding(const Arguments& arguments, Console& console) {
   if (!shards) return shards.error();
   const std::chrono::seconds duration(arguments.number("--seconds", 60));
   ShardingCheck check;
-  defer_interruptions();
+  client::defer_interruptions();
   auto watching = start_watching(*shards, duration, check);
   if (!watching) return watching.error();
   console.note(

@@ -8,10 +8,10 @@
 
 #include "resp/number.h"
 #include "server/admin/handlers.h"
-#include "server/admin/interruption.h"
 #include "server/admin/newcomer.h"
 #include "server/admin/rebalance.h"
 #include "server/admin/shards.h"
+#include "server/client/interruption.h"
 
 namespace redraft::admin {
 namespace {
@@ -34,7 +34,7 @@ Status wait_for_map(Cluster& contact, std::string_view what,
     if (!reply) return reply.error();
     if (condition(http::shards_of(http::Info(reply->text)))) return Done{};
     if (std::chrono::steady_clock::now() >= deadline) return refusal(fmt::format("Timed out waiting until {}", what));
-    if (Status paused = pause_briefly(); !paused) return paused;
+    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 

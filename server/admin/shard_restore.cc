@@ -216,7 +216,7 @@ Status restore_onto_nodes(RemainingShards& cluster, RestoreSource& source, const
     return sent;
   }
   // The copy has the users of the backup until it is reattached, and then those of the cluster.
-  const Result<Endpoint> common = Endpoint::of_node(arguments);
+  const Result<Endpoint> common = endpoint_of_node(arguments);
   if (!common) return common.error();
   Endpoint founder = *common;
   founder.login.stays_at_node = true;

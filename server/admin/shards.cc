@@ -15,7 +15,7 @@ namespace {
 
 // Tries the members in turn, and prefers one that knows a leader.
 Result<Cluster> open_listed_shard(const http::Shard& shard, Endpoint endpoint,
-                                  std::shared_ptr<const tools::ClusterIdentity> identity) {
+                                  std::shared_ptr<const client::ClusterIdentity> identity) {
   endpoint.login.cluster = std::move(identity);
   endpoint.login.shard = shard.id;
   Result<Cluster> best = refusal("no member is known");
@@ -44,7 +44,7 @@ void refresh_summary(Shard& shard) {
 }  // namespace
 
 Result<std::vector<Shard>> open_shards(const Arguments& arguments) {
-  const Result<Endpoint> endpoint = Endpoint::of_node(arguments);
+  const Result<Endpoint> endpoint = endpoint_of_node(arguments);
   if (!endpoint) return endpoint.error();
   return open_shards(*endpoint);
 }
@@ -116,7 +116,7 @@ Result<http::Shard> find_shard(const std::vector<http::Shard>& shards, std::stri
 }
 
 Result<Cluster> open_chosen_shard(const Arguments& arguments, const std::vector<std::string>& nodes) {
-  const Result<Endpoint> endpoint = Endpoint::of_node(arguments);
+  const Result<Endpoint> endpoint = endpoint_of_node(arguments);
   Result<Cluster> first = endpoint ? Cluster::open(*endpoint) : endpoint.error();
   if (!first) return first;
   const std::vector<http::Shard> shards = http::shards_of(first->view());

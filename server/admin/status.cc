@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "server/admin/handlers.h"
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -42,7 +42,7 @@ std::string missing_link(const Cluster& cluster, const Node& node) {
   };
   std::string missing = node.member.up && node.member.votes && cluster.leader() != nullptr ? find_in(node.info) : "";
   const auto deadline = std::chrono::steady_clock::now() + node.endpoint.query_timeout;
-  while (!missing.empty() && std::chrono::steady_clock::now() < deadline && pause_briefly()) {
+  while (!missing.empty() && std::chrono::steady_clock::now() < deadline && client::pause_briefly()) {
     Result<Client> client = Client::open(node.endpoint);
     if (const Result<http::Info> info = client ? client->info("raft") : client.error()) missing = find_in(*info);
   }

@@ -77,7 +77,7 @@ Result<snapshot::FileKey> receive_snapshot(client::BlockingClient& client, std::
 }
 
 // Appends the shards' snapshots to `stream`, or writes each to its own file in `directory`. One of the two is null.
-Result<BackupManifest> receive_shards(const ToolOptions& login, const BackupOptions& options, OutputFile* stream,
+Result<BackupManifest> receive_shards(const client::Login& login, const BackupOptions& options, OutputFile* stream,
                                       BackupDirectory* directory) {
   Result<std::vector<ShardStream>> shards =
       begin_shard_snapshots(login, options.server, {"capa", "single-shard", "snapshot-only", "1"});
@@ -101,7 +101,8 @@ Result<BackupManifest> receive_shards(const ToolOptions& login, const BackupOpti
   return manifest;
 }
 
-Result<BackupSummary> write_shards(BackupDirectory& directory, const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> write_shards(BackupDirectory& directory, const client::Login& login,
+                                   const BackupOptions& options) {
   Result<BackupManifest> manifest = receive_shards(login, options, nullptr, &directory);
   if (Status committed = manifest ? directory.commit(*manifest) : manifest.error(); !committed)
     return committed.error();
@@ -110,7 +111,7 @@ Result<BackupSummary> write_shards(BackupDirectory& directory, const ToolOptions
   return BackupSummary{0, bytes, std::move(manifest->shards)};
 }
 
-Result<BackupSummary> write_stream_of_shards(const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> write_stream_of_shards(const client::Login& login, const BackupOptions& options) {
   OutputFile output(options.path);
   if (Status opened = output.open(); !opened) return opened.error();
   Result<BackupManifest> manifest = receive_shards(login, options, &output, nullptr);
@@ -127,7 +128,7 @@ bool has_file_extension(const std::filesystem::path& path) {
 }
 
 // Release 0.3.0 makes a directory of any new name, and scripts may rely on that. A name with an extension means a file.
-Result<BackupSummary> back_up_shards(const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> back_up_shards(const client::Login& login, const BackupOptions& options) {
   if (options.allow_stale) return stale_needs_single_shard();
   const std::unique_ptr<FileSystem> files = posix_file_system();
   const bool existed = files->exists(options.path);
@@ -158,7 +159,7 @@ Result<BackupSummary> back_up_node(client::BlockingClient& client, const BackupO
   return BackupSummary{key->index, key->size};
 }
 
-Result<BackupSummary> write_backup(const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> write_backup(const client::Login& login, const BackupOptions& options) {
   client::BlockingClient client(login.tls.get());
   if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
   const Result<bool> alone = configure_backup(client, options);
@@ -184,7 +185,7 @@ std::string BackupSummary::text() const {
   return lines + fmt::format("Backup complete: {} shards, {} bytes, checksums verified", shards.size(), bytes);
 }
 
-Result<BackupSummary> back_up(const ToolOptions& login, const BackupOptions& options) {
+Result<BackupSummary> back_up(const client::Login& login, const BackupOptions& options) {
   Result<BackupSummary> summary = write_backup(login, options);
   if (!summary) return Error{summary.error().code, "Backup failed: " + summary.error().message};
   return summary;
@@ -202,8 +203,8 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
   std::string megabytes = std::to_string(BackupOptions().rate_mb);
   bool allow_stale = false;
   bool single_shard = false;
-  const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--rate", &megabytes}},
+  const Result<client::Login> options =
+      parse_tool_options(arguments.subspan(3), {{"--rate", &megabytes}},
                          {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);

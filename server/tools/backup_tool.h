@@ -30,7 +30,7 @@ struct BackupSummary {
 // Takes a backup from any node. The output is a snapshot in the format of the data directory
 // (docs/internals/snapshot-format.md). It gets its name only once it is complete, verified and durable. For a
 // cluster with several shards, it has a snapshot of each shard and a manifest, as one stream or in a directory.
-[[nodiscard]] Result<BackupSummary> back_up(const ToolOptions& login, const BackupOptions& options);
+[[nodiscard]] Result<BackupSummary> back_up(const client::Login& login, const BackupOptions& options);
 
 // Runs --backup if the arguments ask for it. Returns the exit status, which is 0 on success.
 [[nodiscard]] std::optional<int> run_backup_tool(std::span<const std::string> arguments);

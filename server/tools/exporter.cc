@@ -62,7 +62,7 @@ Status export_node(client::BlockingClient& client, const ExportOptions& options,
   }
 }
 
-Status export_shards(const ToolOptions& login, const ExportOptions& options, OutputFile& target, ModuleNotes& notes,
+Status export_shards(const client::Login& login, const ExportOptions& options, OutputFile& target, ModuleNotes& notes,
                      std::uint64_t& shards) {
   if (options.allow_stale) return stale_needs_single_shard();
   Result<std::vector<ShardStream>> streams = begin_shard_snapshots(login, options.server, format_options(options));
@@ -94,7 +94,7 @@ std::string ExportSummary::text() const {
   return lines;
 }
 
-Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options) {
+Result<ExportSummary> export_rdb(const client::Login& login, const ExportOptions& options) {
   client::BlockingClient client(login.tls.get());
   OutputFile target(options.path);
   ModuleNotes notes;
@@ -126,8 +126,8 @@ std::optional<int> run_export_tool(std::span<const std::string> arguments) {
   std::string format_for;
   bool allow_stale = false;
   bool single_shard = false;
-  const Result<ToolOptions> options =
-      ToolOptions::parse(arguments.subspan(3), {{"--for", &format_for}},
+  const Result<client::Login> options =
+      parse_tool_options(arguments.subspan(3), {{"--for", &format_for}},
                          {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
   if (!options) return fail(options.error().message);
   const Result<ExportSummary> summary =

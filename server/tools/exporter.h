@@ -28,7 +28,7 @@ struct ExportSummary {
 
 // Writes the data of all shards at one point in time as an RDB file. The output gets its name only once it is complete,
 // verified and durable.
-[[nodiscard]] Result<ExportSummary> export_rdb(const ToolOptions& login, const ExportOptions& options);
+[[nodiscard]] Result<ExportSummary> export_rdb(const client::Login& login, const ExportOptions& options);
 
 // Runs --export if the arguments ask for it. Returns the exit status, which is 0 on success.
 [[nodiscard]] std::optional<int> run_export_tool(std::span<const std::string> arguments);

@@ -405,7 +405,7 @@ std::optional<int> run_import_tool(std::span<const std::string> arguments) {
   const Result<ServerAddress> server = ServerAddress::parse(arguments[end - 1]);
   if (!server) return usage();
   options.server = *server;
-  auto given = ToolOptions::parse(arguments.subspan(end), {}, {{"--partial", &options.partial}});
+  auto given = parse_tool_options(arguments.subspan(end), {}, {{"--partial", &options.partial}});
   if (!given) {
     std::fprintf(stderr, "%s\n", given.error().message.c_str());
     return usage();

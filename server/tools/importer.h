@@ -27,7 +27,7 @@ class Importer {
   struct Options {
     std::vector<std::string> paths;
     client::ServerAddress server;
-    ToolOptions login;
+    client::Login login;
     Progress progress = {};             // if set, it replaces the lines on standard output
     std::chrono::seconds patience{60};  // how long to retry without progress
     bool partial = false;               // the files need not be those of a whole Redis Cluster

@@ -37,7 +37,7 @@ class ShardLoader {
   using Replies = std::map<std::string, resp::Reply>;  // by the lowest node id of each shard
 
   // `nodes` are the main ports of one or more nodes.
-  ShardLoader(const ToolOptions& login, std::vector<client::ServerAddress> nodes, std::chrono::seconds patience)
+  ShardLoader(const client::Login& login, std::vector<client::ServerAddress> nodes, std::chrono::seconds patience)
       : login_(login), patience_(patience), nodes_(std::move(nodes)) {}
 
   // Empties `requests`, and calls `answered` once for each of them.
@@ -63,7 +63,7 @@ class ShardLoader {
   [[nodiscard]] std::vector<Positions> route(const std::deque<ImportRequest>& requests) const;
   [[nodiscard]] Status send_round(std::deque<ImportRequest>& requests, const Answered& answered);
 
-  ToolOptions login_;
+  client::Login login_;
   std::chrono::seconds patience_;
   std::vector<client::ServerAddress> nodes_;  // all that were ever listed; they are asked in turn
   std::size_t next_node_ = 0;

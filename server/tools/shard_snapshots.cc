@@ -58,7 +58,7 @@ Error unexpected_step_reply() {
 // One try. Its destructor closes the coordinator's connection, which releases any locks.
 class SnapshotRound {
  public:
-  explicit SnapshotRound(const ToolOptions& login) : login_(login), coordinator_(login.tls.get()) {}
+  explicit SnapshotRound(const client::Login& login) : login_(login), coordinator_(login.tls.get()) {}
 
   // Connects to every leader, and sets the options of the transfers.
   Status connect(const client::ServerAddress& server, const std::vector<std::string_view>& format) {
@@ -151,7 +151,7 @@ class SnapshotRound {
     return Done{};
   }
 
-  ToolOptions login_;
+  client::Login login_;
   client::BlockingClient coordinator_;
   std::vector<ShardStream> streams_;
   store::SlotSet served_;
@@ -160,7 +160,7 @@ class SnapshotRound {
 
 }  // namespace
 
-Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login, const client::ServerAddress& server,
+Result<std::vector<ShardStream>> begin_shard_snapshots(const client::Login& login, const client::ServerAddress& server,
                                                        const std::vector<std::string_view>& format) {
   Clock::time_point deadline = Clock::now() + kSnapshotsPatience;
   int locks = 0;

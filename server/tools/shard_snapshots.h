@@ -22,7 +22,7 @@ struct ShardStream {
 // connections in the order of the shards. `server` is any node, and `format` has the options of REPLCONF that choose
 // the form of the files. Tries again for some seconds if a leader is missing or changes. `login` must outlive the
 // result.
-[[nodiscard]] Result<std::vector<ShardStream>> begin_shard_snapshots(const ToolOptions& login,
+[[nodiscard]] Result<std::vector<ShardStream>> begin_shard_snapshots(const client::Login& login,
                                                                      const client::ServerAddress& server,
                                                                      const std::vector<std::string_view>& format);
 

@@ -10,8 +10,9 @@
 
 namespace redraft::tools {
 
-Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, ValueOptions values, Flags flags) {
-  ToolOptions options;
+Result<client::Login> parse_tool_options(std::span<const std::string> arguments, ValueOptions values,
+                                         FlagOptions flags) {
+  client::Login options;
   if (const char* password = std::getenv("REDISCLI_AUTH")) options.password = password;
   net::tls::Options files;
   values.insert({{"--user", &options.user},
@@ -42,39 +43,6 @@ Result<ToolOptions> ToolOptions::parse(std::span<const std::string> arguments, V
   if (!context) return context.error();
   options.tls = std::move(*context);
   return options;
-}
-
-Status ToolOptions::log_in(client::BlockingClient& client, const client::ServerAddress& address) const {
-  if (Status connected = client.connect(address); !connected) return connected;
-  if (stays_at_node) {
-    // It is enough that this is the first command. The node may refuse it.
-    if (const Result<resp::Reply> reply = client.call({"CLUSTER", "BOOTSTRAP", "STATUS"}); !reply) return reply.error();
-  }
-  if (!password.empty()) {
-    const Result<resp::Reply> reply =
-        user.empty() ? client.call({"AUTH", password}) : client.call({"AUTH", user, password});
-    if (!reply) return reply.error();
-    if (reply->type == resp::Reply::Type::kError) {
-      return Error{ErrorCode::kInvalid,
-                   fmt::format("the server refused AUTH (check --user and --pass): {}", reply->text)};
-    }
-  }
-  if (cluster == nullptr) return Done{};
-  const Result<ClusterIdentity> node = ClusterIdentity::ask(client);
-  if (node && cluster->contains(*node, shard)) return Done{};
-  client.close();
-  if (!node) return node.error();
-  return Error{
-      ErrorCode::kIo,
-      fmt::format("CLUSTERDOWN Identity mismatch: the node at {} does not belong to the expected cluster or shard",
-                  address.text())};
-}
-
-Status ToolOptions::expect_cluster_of(client::BlockingClient& client) {
-  Result<ClusterIdentity> identity = ClusterIdentity::ask(client);
-  if (!identity) return identity.error();
-  if (identity->known()) cluster = std::make_shared<const ClusterIdentity>(std::move(*identity));
-  return Done{};
 }
 
 std::uint64_t count_shards(client::BlockingClient& client) {

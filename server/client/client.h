@@ -7,12 +7,20 @@
 
 #include "base/result.h"
 #include "resp/reply_reader.h"
-#include "server/admin/endpoint.h"
+#include "server/client/login.h"
 #include "server/http/info.h"
 
-namespace redraft::admin {
+namespace redraft::client {
 
 using Request = std::vector<std::string>;
+
+// A server, and how to connect to it.
+struct Endpoint {
+  ServerAddress address{"127.0.0.1", "6379"};
+  Login login;
+  std::chrono::seconds query_timeout{3};
+  std::chrono::seconds change_timeout{60};
+};
 
 // A logged-in connection to a node or a Redis. The server's error replies become errors of kind kInvalid, whose message
 // is the reply. After any other error the connection is closed.
@@ -36,7 +44,7 @@ class Client {
   explicit Client(const Endpoint& endpoint) : tls_(endpoint.login.tls), connection_(tls_.get()) {}
 
   std::shared_ptr<const net::tls::Context> tls_;
-  client::BlockingClient connection_;
+  BlockingClient connection_;
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::client

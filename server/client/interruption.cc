@@ -1,11 +1,11 @@
-#include "server/admin/interruption.h"
+#include "server/client/interruption.h"
 
 #include <atomic>
 #include <chrono>
 #include <csignal>
 #include <thread>
 
-namespace redraft::admin {
+namespace redraft::client {
 namespace {
 
 std::atomic<bool> was_interrupted = false;
@@ -26,4 +26,4 @@ Status pause_briefly() {
   return check_interrupted();
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::client

@@ -1,16 +1,16 @@
-#include "server/tools/cluster_identity.h"
+#include "server/client/cluster_identity.h"
 
 #include <algorithm>
 
 #include "resp/number.h"
-#include "server/redis_link/info_field.h"
+#include "server/http/info.h"
 
-namespace redraft::tools {
+namespace redraft::client {
 
 ClusterIdentity::ClusterIdentity(std::string_view info)
-    : shard_(resp::parse_uint64(redis_link::info_field(info, "shard_id")).value_or(0)) {
+    : shard_(resp::parse_uint64(http::Info(info).text("shard_id")).value_or(0)) {
   // A node that has no members yet has no group either.
-  if (!redis_link::info_field(info, "raft_node0").empty()) group_ = redis_link::info_field(info, "master_replid");
+  if (!http::Info(info).text("raft_node0").empty()) group_ = http::Info(info).text("master_replid");
   constexpr std::string_view kLine = "\nshard";
   constexpr std::string_view kLabel = ",names=";
   for (std::size_t at = info.find(kLine); at != std::string_view::npos; at = info.find(kLine)) {
@@ -27,14 +27,13 @@ ClusterIdentity::ClusterIdentity(std::string_view info)
   }
 }
 
-Result<ClusterIdentity> ClusterIdentity::ask(client::BlockingClient& client) {
+Result<ClusterIdentity> ClusterIdentity::ask(BlockingClient& client) {
   const Result<resp::Reply> reply = client.call({"INFO", "persistence", "replication", "raft", "shards"});
   if (!reply) return reply.error();
   if (reply->text.starts_with("LOADING ") || reply->text.starts_with("CLUSTERDOWN ")) {
     return Error{ErrorCode::kIo, reply->text};
   }
-  if (redis_link::info_field(reply->text, "loading") == "1")
-    return Error{ErrorCode::kIo, "the node is loading its data"};
+  if (http::Info(reply->text).text("loading") == "1") return Error{ErrorCode::kIo, "the node is loading its data"};
   return ClusterIdentity(reply->text);
 }
 
@@ -47,4 +46,4 @@ bool ClusterIdentity::contains(const ClusterIdentity& node, std::uint64_t shard)
   return std::ranges::find_first_of(listed->second, members->second) != listed->second.end();
 }
 
-}  // namespace redraft::tools
+}  // namespace redraft::client

@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "server/client/blocking_client.h"
 
-namespace redraft::tools {
+namespace redraft::client {
 
 // The groups of one cluster, as the INFO of one of its nodes describes them. A tool that follows addresses from that
 // node checks each further node against it. The fields that it uses are in all releases.
@@ -21,7 +21,7 @@ class ClusterIdentity {
   // Takes the text of INFO with the sections `replication`, `raft` and `shards`.
   explicit ClusterIdentity(std::string_view info);
   // Asks the server. If it refuses INFO or is no redraft node, the result is not `known`.
-  [[nodiscard]] static Result<ClusterIdentity> ask(client::BlockingClient& client);
+  [[nodiscard]] static Result<ClusterIdentity> ask(BlockingClient& client);
 
   [[nodiscard]] bool known() const { return !group_.empty(); }
   // Returns true if `node` is in the group that this cluster has as that shard.
@@ -33,4 +33,4 @@ class ClusterIdentity {
   std::map<std::uint64_t, std::set<std::string>> names_;  // of each shard's nodes, which derive from its group's id
 };
 
-}  // namespace redraft::tools
+}  // namespace redraft::client

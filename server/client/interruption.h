@@ -2,7 +2,7 @@
 
 #include "base/result.h"
 
-namespace redraft::admin {
+namespace redraft::client {
 
 // From now on, SIGINT, SIGTERM, SIGHUP and SIGPIPE do not end the process. A command that must undo something before it
 // ends calls this function, and then `check_interrupted` regularly.
@@ -12,4 +12,4 @@ void defer_interruptions();
 // Sleeps between two polls of a server, and then calls `check_interrupted`.
 [[nodiscard]] Status pause_briefly();
 
-}  // namespace redraft::admin
+}  // namespace redraft::client

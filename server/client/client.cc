@@ -1,8 +1,8 @@
-#include "server/admin/client.h"
+#include "server/client/client.h"
 
 #include "resp/request.h"
 
-namespace redraft::admin {
+namespace redraft::client {
 
 Result<Client> Client::open(const Endpoint& endpoint) {
   Client client(endpoint);
@@ -32,7 +32,7 @@ Result<std::vector<resp::Reply>> Client::call_all(const std::vector<Request>& re
 Result<resp::Reply> Client::call(const Request& request) {
   Result<std::vector<resp::Reply>> replies = call_all({request});
   if (!replies) return replies.error();
-  if (replies->front().type == resp::Reply::Type::kError) return refusal(replies->front().text);
+  if (replies->front().type == resp::Reply::Type::kError) return Error{ErrorCode::kInvalid, replies->front().text};
   return std::move(replies->front());
 }
 
@@ -54,4 +54,4 @@ Status Client::set(std::string_view name, std::string_view value) {
   return Done{};
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::client
