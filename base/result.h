@@ -18,6 +18,16 @@ enum class ErrorCode {
   kInUse,        // locked by another process (row 17)
   kUnsupported,  // a format version from the future (row 20)
   kInvalid,      // the caller's or operator's input is wrong
+
+  // The errors of a tool that talks to a server. server/client/errors.h assigns them, and says which may be retried.
+  kUnreachable,     // no connection can be made, or it was lost
+  kTimedOut,        // the server has not answered in time
+  kLoading,         // the server is loading its data
+  kUnavailable,     // the cluster has no leader, or has not reached the awaited state yet
+  kRedirected,      // another node leads, or serves the slot
+  kDenied,          // the server refuses the login, or the user may not run the command
+  kUnknownCommand,  // the server's release or mode does not have the command
+  kSeveralShards,   // the request is for all data, and the node has only one shard's
 };
 
 struct Error {

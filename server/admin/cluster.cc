@@ -3,23 +3,20 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <future>
 #include <tuple>
 #include <utility>
 
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {
-
-using std::chrono::steady_clock;
 
 Result<http::Info> ask_info(const Endpoint& endpoint) {
   Result<Client> client = Client::open(endpoint);
   Result<http::Info> info = client ? client->info("everything") : client.error();
   if (!info) return info;
-  if (info->text("loading") == "1") return refusal("the node is loading its data");
+  if (info->text("loading") == "1") return Error{ErrorCode::kLoading, "the node is loading its data"};
   if (info->text("raft_role").empty()) return refusal("the server is not a redraft node");
   return info;
 }
@@ -38,6 +35,7 @@ Node ask_member(const http::Member& member, Endpoint endpoint) {
   Result<http::Info> info = address ? ask_info(node.endpoint) : address.error();
   if (!info) {
     node.error = info.error().message;
+    node.is_loading = info.error().code == ErrorCode::kLoading;
   } else if (info->text("raft_node_id") != member.id) {
     node.is_behind_proxy = info->text("raft_role") == "leader";
     node.error = fmt::format("node {} answers at {}", info->text("raft_node_id"), member.address);
@@ -46,12 +44,6 @@ Node ask_member(const http::Member& member, Endpoint endpoint) {
     node.has_drain_mark = finds_drain_mark(node);
   }
   return node;
-}
-
-bool is_transient(const Error& error) {
-  const auto begins_with = [&](std::string_view word) { return error.message.starts_with(word); };
-  return error.code != ErrorCode::kInvalid ||
-         std::ranges::any_of(std::array{"CLUSTERDOWN", "INDOUBT", "LOADING", "MOVED", "TRYAGAIN"}, begins_with);
 }
 
 }  // namespace
@@ -98,7 +90,7 @@ Status Cluster::ask_any_node() {
   Result<http::Info> info = ask_info(endpoint_ = first_);
   first_is_removed_ = info && info->text("raft_role") == "removed";
   if (!info) {
-    const bool timed_out = info.error().message.ends_with("timed out");
+    const bool timed_out = info.error().code == ErrorCode::kTimedOut;
     info =
         Error{info.error().code, fmt::format("Cannot query {}: {}{}", first_.address.text(), info.error().message,
                                              timed_out ? ". A proxy port answers only while there is a leader" : "")};
@@ -188,20 +180,18 @@ double Cluster::lag_of(const Node& node) const {
 
 Result<resp::Reply> Cluster::call(const Request& request) {
   constexpr std::chrono::seconds kReplyTimeout{15};  // a membership change may wait ten seconds for the previous one
-  const auto deadline = steady_clock::now() + first_.change_timeout;
-  for (;;) {
-    Result<resp::Reply> reply = refusal("");
-    if (Result<Client> opened = client_ ? std::move(*client_) : Client::open(endpoint_)) {
+  std::optional<Result<resp::Reply>> reply;
+  const Status called = client::Wait(first_.change_timeout).until([&]() -> Status {
+    if (reply) static_cast<void>(survey());  // if no node answers, the attempt fails and says so
+    Result<Client> opened = client_ ? std::move(*client_) : Client::open(endpoint_);
+    if (opened) {
       client_ = std::move(*opened);
       client_->set_timeout(request.front() == "INFO" ? first_.query_timeout : kReplyTimeout);
-      reply = client_->call(request);
-    } else {
-      reply = opened.error();
     }
-    if (reply || !is_transient(reply.error()) || steady_clock::now() >= deadline) return reply;
-    if (const Status paused = client::pause_briefly(); !paused) return paused.error();
-    static_cast<void>(survey());  // if no node answers, the next attempt fails and says so
-  }
+    reply = opened ? client_->call(request) : opened.error();
+    return *reply ? Status(Done{}) : reply->error();
+  });
+  return called ? std::move(*reply) : called.error();
 }
 
 Result<http::Info> Cluster::info() {
@@ -214,15 +204,12 @@ Result<http::Info> Cluster::info() {
 }
 
 Status Cluster::wait_until(std::string_view what, const std::function<bool(const http::Info&)>& condition) {
-  for (const auto deadline = steady_clock::now() + first_.change_timeout;;) {
+  return client::Wait(first_.change_timeout).until([&]() -> Status {
     const Result<http::Info> current = info();
     if (!current) return current.error();
     if (condition(*current)) return Done{};
-    if (steady_clock::now() >= deadline) {
-      return refusal(fmt::format("Timed out after {} s waiting until {}", first_.change_timeout.count(), what));
-    }
-    if (Status paused = client::pause_briefly(); !paused) return paused;
-  }
+    return client::not_yet(fmt::format("Timed out after {} s waiting until {}", first_.change_timeout.count(), what));
+  });
 }
 
 }  // namespace redraft::admin

@@ -17,6 +17,7 @@ struct Node {
   Endpoint endpoint;             // where the node was asked
   http::Info info;               // empty if the node did not answer
   std::string error;             // why it did not answer
+  bool is_loading = false;       // it did not answer because it loads its data
   bool is_behind_proxy = false;  // its address leads to the leader, because of `redirect-mode proxy`
   bool has_drain_mark = false;   // see kDrainMarkDirective
 

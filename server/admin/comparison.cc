@@ -7,7 +7,7 @@
 
 #include "base/plain_text.h"
 #include "resp/number.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {

@@ -20,7 +20,7 @@
 #include "base/unique_fd.h"
 #include "server/admin/command.h"
 #include "server/client/blocking_client.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/http/info.h"
 #include "server/http/units.h"
 #include "server/replica/settings/settings_file.h"

@@ -7,7 +7,7 @@
 #include <chrono>
 
 #include "server/admin/status.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {
@@ -90,7 +90,7 @@ Status wait_for_full_group(const Endpoint& node, std::size_t voters, const std::
       console.note(noted.emplace_back(lack));
       progressed_at = now;
     }
-    if (work_done(group) > work || lack.ends_with("is loading its data")) progressed_at = now;
+    if (work_done(group) > work || client::failed_with(group, ErrorCode::kLoading)) progressed_at = now;
     work = std::max(work, work_done(group));
     if (now >= progressed_at + node.change_timeout) {
       return refusal(fmt::format("Timed out after {} s. {}. Run this command again to keep waiting",

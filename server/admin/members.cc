@@ -10,7 +10,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/newcomer.h"
 #include "server/admin/shards.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/commands/feature_level.h"
 
 namespace redraft::admin {

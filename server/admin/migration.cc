@@ -7,7 +7,7 @@
 #include "server/admin/cluster.h"
 #include "server/admin/comparison.h"
 #include "server/admin/handlers.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -196,8 +196,8 @@ class Migration {
   Status wait_for_dump() {
     const tools::Progress progress = console_.progress_bar("Loading the dump");
     std::string last_error;
-    auto working_at = std::chrono::steady_clock::now();
-    for (;;) {
+    client::Wait wait(source_.change_timeout);
+    return wait.until([&]() -> Status {
       const Result<http::Info> info = cluster_.info();
       if (!info) return info.error();
       const bool follows = follows_source(*info);
@@ -207,12 +207,9 @@ class Migration {
       const std::string_view error =
           follows ? info->text("master_link_trouble") : "the cluster does not replicate the Redis";
       if (!error.empty() && std::exchange(last_error, error) != error) console_.note("Waiting: " + last_error);
-      const auto now = std::chrono::steady_clock::now();
-      if (error.empty() || info->number("master_sync_in_progress") != 0) working_at = now;
-      if (now > working_at + source_.change_timeout)
-        return refusal(fmt::format("The replication link is down: {}", error));
-      if (Status paused = client::pause_briefly(); !paused) return paused;
-    }
+      if (error.empty() || info->number("master_sync_in_progress") != 0) wait.progressed();
+      return client::not_yet(fmt::format("The replication link is down: {}", error));
+    });
   }
 
   // Waits until the cluster has committed everything that the source has done so far. Fails if anything was left out.

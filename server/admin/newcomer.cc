@@ -20,7 +20,7 @@ Result<Client> Newcomer::connect(Endpoint cluster) const {
   cluster.address = address;
   cluster.login.cluster = nullptr;
   Result<Client> client = Client::open(cluster);
-  if (client || client.error().code != ErrorCode::kInvalid) return client;
+  if (!client::failed_with(client, ErrorCode::kDenied)) return client;
   cluster.login.user.clear();
   cluster.login.password.clear();
   Result<Client> anonymous = Client::open(cluster);

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <span>
 #include <sstream>
@@ -14,7 +13,7 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/admin/status.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/http/units.h"
 #include "server/net/clock.h"
 #include "server/net/entropy.h"
@@ -26,21 +25,10 @@ constexpr std::size_t kRestorePiece_bytes = std::size_t{512} << 10;  // below th
 constexpr std::size_t kRestorePiecesInFlight = 8;
 constexpr std::uint64_t kSlowestRestore_bytes_per_s = 1'000'000;
 
-bool may_pass_by_itself(const Error& error) {
-  const auto mentions = [&](std::string_view word) { return error.message.find(word) != std::string::npos; };
-  return error.code != ErrorCode::kInvalid ||
-         std::ranges::any_of(std::array{"LOADING ", "CLUSTERDOWN ", "TRYAGAIN ", "INDOUBT "}, mentions);
-}
-
-bool is_login_error(const Error& error) {
-  const auto begins = [&](std::string_view word) { return error.message.starts_with(word); };
-  return std::ranges::any_of(std::array{"NOAUTH", "NOPERM", "WRONGPASS", "ERR AUTH"}, begins);
-}
-
 // Runs CLUSTER BOOTSTRAP STATUS. A node of an earlier release lacks the command, and never waits.
 Result<resp::Reply> ask_bootstrap_status(Client& client) {
   Result<resp::Reply> reply = client.call({"CLUSTER", "BOOTSTRAP", "STATUS"});
-  if (reply || !reply.error().message.starts_with("ERR unknown subcommand")) return reply;
+  if (!client::failed_with(reply, ErrorCode::kUnknownCommand)) return reply;
   reply = client.call({"INFO", "raft"});
   if (!reply) return reply;
   if (http::Info(reply->text).text("raft_role").empty()) return refusal("the server is not a redraft node");
@@ -137,7 +125,7 @@ Status poll_until_done(std::chrono::seconds timeout, Console& console,
   auto next_note = steady_clock::now() + std::chrono::seconds(2);
   for (std::string noted;;) {
     const Result<std::string> result = awaited();
-    if (!result && !may_pass_by_itself(result.error())) return result.error();
+    if (!result && !client::may_retry(result.error())) return result.error();
     const std::string& reason = result ? *result : result.error().message;
     if (reason.empty()) return Done{};
     if (steady_clock::now() >= deadline) {
@@ -230,14 +218,15 @@ Status NodeGroup::move_to_founder(const std::vector<Endpoint>& named) {
       *this = std::move(other);
       return Done{};
     }
-    if (!asked && asked.error().message.find("LOADING ") != std::string::npos) loading = asked.error();
+    if (client::failed_with(asked, ErrorCode::kLoading)) loading = asked.error();
   }
   // Only the founder has the record of a restore, so it is awaited while it loads or the members are still joining it.
   if (loading) return *loading;
   if (status_.text("state") == "member") return Done{};  // the founder may have been removed long ago
-  return Error{ErrorCode::kIo, fmt::format("Cannot query node {} of initial-cluster at {}:{}. Start it, or name it in "
-                                           "--nodes by the address and port at which this machine reaches it",
-                                           listed.front().first, founder.host, founder.port)};
+  return Error{ErrorCode::kUnreachable,
+               fmt::format("Cannot query node {} of initial-cluster at {}:{}. Start it, or name it in "
+                           "--nodes by the address and port at which this machine reaches it",
+                           listed.front().first, founder.host, founder.port)};
 }
 
 std::string NodeGroup::name() const {
@@ -283,7 +272,8 @@ Result<Client> NodeGroup::connect() {
   Result<Client> client = Client::open(anonymous);
   if (!client) return failure("query", client.error());
   const Result<resp::Reply> without_login = ask_bootstrap_status(*client);
-  if (!without_login && !is_login_error(without_login.error())) return failure("query", without_login.error());
+  if (!without_login && without_login.error().code != ErrorCode::kDenied)
+    return failure("query", without_login.error());
   std::optional<Error> refused;
   for (auto login = logins_.begin(); login != logins_.end(); ++login) {
     Result<resp::Reply> reply = without_login;
@@ -292,7 +282,7 @@ Result<Client> NodeGroup::connect() {
                                   : client->call({"AUTH", login->user, login->password});
       if (reply) reply = ask_bootstrap_status(*client);
     }
-    if (!reply && !is_login_error(reply.error())) return failure("query", reply.error());
+    if (!reply && reply.error().code != ErrorCode::kDenied) return failure("query", reply.error());
     if (!reply) {
       if (!refused) refused = reply.error();
       continue;

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {

@@ -7,7 +7,7 @@
 #include <cmath>
 #include <set>
 
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {

@@ -7,7 +7,7 @@
 #include <tuple>
 
 #include "server/admin/full_group.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/tools/offline_tools.h"
 
 namespace redraft::admin {
@@ -26,7 +26,7 @@ Result<Survivor> ask_survivor(Endpoint endpoint) {
   endpoint.login.cluster = nullptr;
   Result<Client> client = Client::open(endpoint);
   const Result<resp::Reply> reply = client ? client->call({"CLUSTER", "RECOVER", "SHOW"}) : client.error();
-  if (!reply && reply.error().message.starts_with("ERR unknown subcommand")) {
+  if (client::failed_with(reply, ErrorCode::kUnknownCommand)) {
     return refusal("its release cannot be recovered while it runs. Stop it, and name its data directory");
   }
   if (!reply) return reply.error();
@@ -60,24 +60,20 @@ Status restart_survivor(const Survivor& survivor, const std::string& action) {
   const std::string address = survivor.endpoint.address.text();
   Result<Client> client = Client::open(survivor.endpoint);
   const auto reply = client ? client->call({"CLUSTER", "RECOVER", action, survivor.group}) : client.error();
-  if (!reply && (!client || reply.error().code == ErrorCode::kInvalid)) {
+  if (!reply && (!client || client->connected())) {
     return refusal(fmt::format("The node at {} was not changed: {}", address, reply.error().message));
   }
   if (action == "DISCARD") return Done{};
-  for (auto deadline = std::chrono::steady_clock::now() + survivor.endpoint.change_timeout;;) {
+  client::Wait wait(survivor.endpoint.change_timeout);
+  return wait.until([&]() -> Status {
     const Result<Survivor> now = ask_survivor(survivor.endpoint);
     if (now && now->former && now->former->id == survivor.group) return Done{};
-    if (!now && now.error().message.starts_with("LOADING")) {
-      deadline = std::chrono::steady_clock::now() + survivor.endpoint.change_timeout;
-    }
-    if (std::chrono::steady_clock::now() >= deadline) {
-      return refusal(
-          fmt::format("The node at {} has not come back. It is the new group already, so do not recover another node. "
-                      "See its log, and run this command again when it is up",
-                      address));
-    }
-    if (Status paused = client::pause_briefly(); !paused) return paused;
-  }
+    if (client::failed_with(now, ErrorCode::kLoading)) wait.progressed();
+    return client::not_yet(
+        fmt::format("The node at {} has not come back. It is the new group already, so do not recover another node. "
+                    "See its log, and run this command again when it is up",
+                    address));
+  });
 }
 
 // Makes the other survivors of the former group new members, and waits for the rest.
@@ -120,7 +116,7 @@ Result<std::vector<Survivor>> compare_members(const Cluster& group, const Surviv
     voters += node.member.votes ? 1 : 0;
     const Result<Survivor> member = ask_survivor(node.endpoint);
     const std::string name = fmt::format("{} ({})", node.name(), node.member.address);
-    if (!member && (node.answered() || node.error.ends_with("is loading its data"))) {
+    if (!member && (node.answered() || node.is_loading)) {
       return refusal(fmt::format("Nothing was changed. Cannot read the log of {}: {}", name, member.error().message));
     }
     if (!member || member->group != asked.group) {

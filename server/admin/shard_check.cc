@@ -9,7 +9,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/shards.h"
 #include "server/admin/traffic.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/commands/feature_level.h"
 #include "server/http/units.h"
 

@@ -11,7 +11,7 @@
 #include "server/admin/newcomer.h"
 #include "server/admin/rebalance.h"
 #include "server/admin/shards.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "server/admin/handlers.h"
-#include "server/client/interruption.h"
+#include "server/client/wait.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -26,8 +26,8 @@ std::string read_error(const Cluster& cluster) {
   Result<Client> client = Client::open(cluster.endpoint());
   const auto replies = client ? client->call_all({{"READONLY"}, {"DBSIZE"}}) : client.error();
   if (!replies) return replies.error().message;
-  const resp::Reply& reply = replies->back();
-  return reply.type == resp::Reply::Type::kError && !reply.text.starts_with("NOPERM") ? reply.text : "";
+  const Result<resp::Reply> reply = client::checked(replies->back());
+  return reply || reply.error().code == ErrorCode::kDenied ? "" : reply.error().message;
 }
 
 // Returns a member that the leader reaches and `node` does not, or an empty string. A link that is just being opened
@@ -41,11 +41,12 @@ std::string missing_link(const Cluster& cluster, const Node& node) {
     return {};
   };
   std::string missing = node.member.up && node.member.votes && cluster.leader() != nullptr ? find_in(node.info) : "";
-  const auto deadline = std::chrono::steady_clock::now() + node.endpoint.query_timeout;
-  while (!missing.empty() && std::chrono::steady_clock::now() < deadline && client::pause_briefly()) {
+  if (missing.empty()) return missing;
+  static_cast<void>(client::Wait(node.endpoint.query_timeout).until([&] {
     Result<Client> client = Client::open(node.endpoint);
     if (const Result<http::Info> info = client ? client->info("raft") : client.error()) missing = find_in(*info);
-  }
+    return missing.empty() ? Status(Done{}) : client::not_yet(missing);
+  }));
   return missing;
 }
 

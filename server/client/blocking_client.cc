@@ -32,7 +32,13 @@ Result<ServerAddress> ServerAddress::parse(std::string_view text) {
 
 Error BlockingClient::fail(std::string message) {
   close();
-  return {ErrorCode::kIo, std::move(message)};
+  return {ErrorCode::kUnreachable, std::move(message)};
+}
+
+Error BlockingClient::fail(std::string_view action, int error) {
+  close();
+  return {error == ETIMEDOUT ? ErrorCode::kTimedOut : ErrorCode::kUnreachable,
+          fmt::format("cannot {} {}: {}", action, server_, std::strerror(error))};
 }
 
 void BlockingClient::close() {
@@ -49,14 +55,14 @@ Status BlockingClient::connect(const ServerAddress& address) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int code = getaddrinfo(address.host.c_str(), address.port.c_str(), &hints, &found); code != 0) {
-    return Error{ErrorCode::kNotFound, fmt::format("cannot resolve {}: {}", server_, gai_strerror(code))};
+    return Error{ErrorCode::kUnreachable, fmt::format("cannot resolve {}: {}", server_, gai_strerror(code))};
   }
   int error = EADDRNOTAVAIL;
   for (const addrinfo* one = found; one != nullptr && error != 0; one = one->ai_next) {
     error = open(one->ai_family, one->ai_addr, one->ai_addrlen);
   }
   freeaddrinfo(found);
-  if (error != 0) return fail(fmt::format("cannot connect to {}: {}", server_, std::strerror(error)));
+  if (error != 0) return fail("connect to", error);
   return tls_ == nullptr ? Status(Done{}) : tls_handshake(address.host);
 }
 
@@ -72,7 +78,7 @@ Status BlockingClient::connect_unix(std::string_view name) {
   const std::size_t length = name.copy(address.sun_path, sizeof(address.sun_path));
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
   const int error = open(AF_UNIX, reinterpret_cast<const sockaddr*>(&address), size);
-  if (error != 0) return fail(fmt::format("cannot connect to {}: {}", server_, std::strerror(error)));
+  if (error != 0) return fail("connect to", error);
   return Done{};
 }
 
@@ -102,7 +108,7 @@ int BlockingClient::wait(short events) const {
 
 Status BlockingClient::wait_readable() {
   const int error = wait(POLLIN);
-  if (error != 0) return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(error)));
+  if (error != 0) return fail("read from", error);
   return Done{};
 }
 
@@ -124,7 +130,7 @@ Status BlockingClient::tls_handshake(const std::string& host) {
     }
     const Status readable = wait_readable();
     const Result<std::size_t> got = readable ? recv_now(ciphertext_) : readable.error();
-    if (!got) return fail(fmt::format("TLS handshake failed: {}", got.error().message));
+    if (!got) return Error{got.error().code, "TLS handshake failed: " + got.error().message};
     codec_->feed({ciphertext_.data(), *got});
   }
 }
@@ -139,7 +145,7 @@ Status BlockingClient::send_all(std::string_view bytes) {
   for (;;) {
     if (Status sent = send_now(bytes); !sent || bytes.empty()) return sent;
     const int error = wait(POLLOUT);
-    if (error != 0) return fail(fmt::format("cannot write to {}: {}", server_, std::strerror(error)));
+    if (error != 0) return fail("write to", error);
   }
 }
 
@@ -150,7 +156,7 @@ Status BlockingClient::send_now(std::string_view& bytes) {
   if (sent >= 0) {
     bytes.remove_prefix(static_cast<std::size_t>(sent));
   } else if (errno != EAGAIN && errno != EINTR) {
-    return fail(fmt::format("cannot write to {}: {}", server_, std::strerror(errno)));
+    return fail("write to", errno);
   }
   return Done{};
 }
@@ -161,7 +167,7 @@ Result<std::size_t> BlockingClient::recv_now(std::span<char> into) {
   if (got > 0) return static_cast<std::size_t>(got);
   if (got == 0) return fail(fmt::format("{} closed the connection", server_));
   if (errno == EAGAIN || errno == EINTR) return std::size_t{0};
-  return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(errno)));
+  return fail("read from", errno);
 }
 
 Result<std::size_t> BlockingClient::read_now(std::span<char> into) {
@@ -225,7 +231,7 @@ Result<std::vector<resp::Reply>> BlockingClient::exchange(std::string_view pipel
     const short events = static_cast<short>(POLLIN | (pipeline.empty() ? 0 : POLLOUT));
     std::array<pollfd, 3> polled{{{fd(), events, 0}, {interrupt_, POLLIN, 0}, {background.fd(), POLLIN, 0}}};
     const int ready = poll(polled.data(), polled.size(), kBackgroundInterval_ms);
-    if (polled[1].revents != 0) return fail(fmt::format("cannot read from {}: {}", server_, std::strerror(ECANCELED)));
+    if (polled[1].revents != 0) return fail("read from", ECANCELED);
     if (ready == 0 || polled[2].revents != 0) background.run();
     if (polled[0].revents == 0) continue;
     if (Status sent = send_now(pipeline); !sent) return sent.error();

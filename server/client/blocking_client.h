@@ -27,7 +27,7 @@ struct ServerAddress {
 };
 
 // A blocking Redis client, used by the command-line tools and by the replication link's thread. Every error closes the
-// connection.
+// connection, and is kTimedOut or kUnreachable unless stated otherwise. Error replies are returned as replies.
 class BlockingClient {
  public:
   // Other work to do during `exchange`. `run` is called whenever `fd` is readable, and after each idle second.
@@ -78,6 +78,7 @@ class BlockingClient {
   [[nodiscard]] Result<std::size_t> recv_now(std::span<char> into);
   [[nodiscard]] Status parse_replies(std::size_t count, std::vector<resp::Reply>& replies);
   [[nodiscard]] Error fail(std::string message);
+  [[nodiscard]] Error fail(std::string_view action, int error);
 
   const net::tls::Context* tls_;
   int interrupt_;

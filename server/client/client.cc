@@ -14,7 +14,7 @@ Result<Client> Client::open(const Endpoint& endpoint) {
 }
 
 Result<std::vector<resp::Reply>> Client::call_all(const std::vector<Request>& requests) {
-  if (!connection_.connected()) return Error{ErrorCode::kIo, "the connection was lost"};
+  if (!connection_.connected()) return Error{ErrorCode::kUnreachable, "the connection was lost"};
   std::string bytes;
   for (const Request& request : requests) {
     bytes += resp::encode_request(std::vector<std::string_view>(request.begin(), request.end()));
@@ -32,8 +32,7 @@ Result<std::vector<resp::Reply>> Client::call_all(const std::vector<Request>& re
 Result<resp::Reply> Client::call(const Request& request) {
   Result<std::vector<resp::Reply>> replies = call_all({request});
   if (!replies) return replies.error();
-  if (replies->front().type == resp::Reply::Type::kError) return Error{ErrorCode::kInvalid, replies->front().text};
-  return std::move(replies->front());
+  return checked(std::move(replies->front()));
 }
 
 Result<http::Info> Client::info(std::string_view section) {

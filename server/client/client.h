@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "resp/reply_reader.h"
+#include "server/client/errors.h"
 #include "server/client/login.h"
 #include "server/http/info.h"
 
@@ -22,12 +23,13 @@ struct Endpoint {
   std::chrono::seconds change_timeout{60};
 };
 
-// A logged-in connection to a node or a Redis. The server's error replies become errors of kind kInvalid, whose message
-// is the reply. After any other error the connection is closed.
+// A logged-in connection to a node or a Redis. The server's error replies become errors (errors.h). After any other
+// error the connection is closed.
 class Client {
  public:
   [[nodiscard]] static Result<Client> open(const Endpoint& endpoint);
   void set_timeout(std::chrono::milliseconds timeout) { connection_.set_timeout(static_cast<int>(timeout.count())); }
+  [[nodiscard]] bool connected() const { return connection_.connected(); }
 
   [[nodiscard]] Result<resp::Reply> call(const Request& request);
   // Sends the requests as a pipeline. Error replies are returned as replies.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resp/number.h"
+#include "server/client/errors.h"
 #include "server/http/info.h"
 
 namespace redraft::client {
@@ -28,12 +29,9 @@ ClusterIdentity::ClusterIdentity(std::string_view info)
 }
 
 Result<ClusterIdentity> ClusterIdentity::ask(BlockingClient& client) {
-  const Result<resp::Reply> reply = client.call({"INFO", "persistence", "replication", "raft", "shards"});
-  if (!reply) return reply.error();
-  if (reply->text.starts_with("LOADING ") || reply->text.starts_with("CLUSTERDOWN ")) {
-    return Error{ErrorCode::kIo, reply->text};
-  }
-  if (http::Info(reply->text).text("loading") == "1") return Error{ErrorCode::kIo, "the node is loading its data"};
+  const Result<resp::Reply> reply = checked(client.call({"INFO", "persistence", "replication", "raft", "shards"}));
+  if (!reply) return may_retry(reply.error()) ? Result<ClusterIdentity>(reply.error()) : ClusterIdentity("");
+  if (http::Info(reply->text).text("loading") == "1") return Error{ErrorCode::kLoading, "the node is loading its data"};
   return ClusterIdentity(reply->text);
 }
 

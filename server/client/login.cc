@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "server/client/errors.h"
+
 namespace redraft::client {
 
 Status Login::log_in(BlockingClient& client, const ServerAddress& address) const {
@@ -17,7 +19,8 @@ Status Login::log_in(BlockingClient& client, const ServerAddress& address) const
         user.empty() ? client.call({"AUTH", password}) : client.call({"AUTH", user, password});
     if (!reply) return reply.error();
     if (reply->type == resp::Reply::Type::kError) {
-      return Error{ErrorCode::kInvalid,
+      const Error error = error_of_reply(reply->text);
+      return Error{may_retry(error) ? error.code : ErrorCode::kDenied,
                    fmt::format("the server refused AUTH (check --user and --pass): {}", reply->text)};
     }
   }
@@ -27,7 +30,7 @@ Status Login::log_in(BlockingClient& client, const ServerAddress& address) const
   client.close();
   if (!node) return node.error();
   return Error{
-      ErrorCode::kIo,
+      ErrorCode::kUnavailable,
       fmt::format("CLUSTERDOWN Identity mismatch: the node at {} does not belong to the expected cluster or shard",
                   address.text())};
 }

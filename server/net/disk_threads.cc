@@ -36,12 +36,9 @@ ExitStatus status_of_start(const Error& error) {
     case ErrorCode::kUnsupported:
     case ErrorCode::kInvalid:
       return ExitStatus::kDirectoryRefused;
-    case ErrorCode::kNoSpace:
-    case ErrorCode::kIo:
-    case ErrorCode::kNotFound:
-      break;
+    default:
+      return ExitStatus::kDirectoryUnavailable;
   }
-  return ExitStatus::kDirectoryUnavailable;
 }
 
 namespace {

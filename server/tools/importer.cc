@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "resp/number.h"
+#include "server/client/errors.h"
 #include "server/redis_link/info_field.h"
 #include "server/redis_link/open_items.h"
 #include "server/redis_link/restore_command.h"
@@ -129,7 +130,7 @@ Status Importer::check_server(const Items& items) {
   while (!client_.connected()) {
     Status connected = connect();
     if (connected) break;
-    if (connected.error().code == ErrorCode::kInvalid) return connected;
+    if (!client::may_retry(connected.error())) return connected;
     restart(connected.error().message);
     if (std::chrono::steady_clock::now() - last_answer_ > options_.patience) return give_up();
   }
@@ -226,7 +227,8 @@ Result<std::uint64_t> Importer::count_evictions() {
 Status Importer::check_evictions() {
   const Result<std::uint64_t> evicted = shards_ ? shards_->count_evictions() : count_evictions();
   if (!evicted) {
-    return Error{ErrorCode::kIo, fmt::format("cannot check whether keys were evicted: {}", evicted.error().message)};
+    return Error{ErrorCode::kUnavailable,
+                 fmt::format("cannot check whether keys were evicted: {}", evicted.error().message)};
   }
   if (*evicted == 0) return Done{};
   return Error{ErrorCode::kInvalid, fmt::format("the server evicted {} keys during the import, so some may be missing: "
@@ -267,7 +269,7 @@ Status Importer::settle(std::size_t bytes_max) {
     Status ready = client_.connected() ? Status(Done{}) : connect();
     if (ready) ready = send_new();
     if (!ready) {
-      if (ready.error().code == ErrorCode::kInvalid) return ready;
+      if (!client::may_retry(ready.error())) return ready;
       restart(ready.error().message);
       continue;
     }
@@ -301,7 +303,7 @@ Status Importer::select(std::uint64_t db) {
     db_ = db;
     return Done{};
   }
-  if (not_executed(reply->text)) return Error{ErrorCode::kIo, reply->text};
+  if (not_executed(reply->text)) return Error{ErrorCode::kUnavailable, reply->text};
   return Error{ErrorCode::kInvalid, fmt::format("the server refused SELECT {}: {}", db, reply->text)};
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "resp/number.h"
+#include "server/client/errors.h"
 #include "server/redis_link/info_field.h"
 #include "server/store/slot.h"
 
@@ -35,8 +36,8 @@ bool is_error_reply(const resp::Reply& reply) {
 // Turns a reply that is not final into an error.
 Result<resp::Reply> final_reply(Result<resp::Reply> reply) {
   if (!reply || !is_error_reply(*reply)) return reply;
-  if (reply->text.starts_with("MOVED ")) return Error{ErrorCode::kIo, std::string(kSlotHasMoved)};
-  return not_executed(reply->text) ? Error{ErrorCode::kIo, reply->text} : std::move(reply);
+  if (reply->text.starts_with("MOVED ")) return Error{ErrorCode::kUnavailable, std::string(kSlotHasMoved)};
+  return not_executed(reply->text) ? Error{ErrorCode::kUnavailable, reply->text} : std::move(reply);
 }
 
 }  // namespace
@@ -52,14 +53,14 @@ Status ShardLoader::retry(const std::function<Status()>& step) {
   for (;; std::this_thread::sleep_for(kShardRetryPause)) {
     Status status = shards_.empty() ? find_shards() : Done{};
     if (status) status = step();
-    if (status || status.error().code == ErrorCode::kInvalid) return status;
+    if (status || !client::may_retry(status.error())) return status;
     shards_.clear();
     const std::string& why = status.error().message;
     if (std::exchange(last_error_, why) != why && why != kSlotHasMoved) {
       std::fprintf(stderr, "Retrying the import after an error: %s\n", why.c_str());
     }
     if (std::chrono::steady_clock::now() - last_progress_ <= patience_) continue;
-    return Error{ErrorCode::kIo,
+    return Error{ErrorCode::kUnavailable,
                  fmt::format("no progress for {} seconds; the last error was: {}", patience_.count(), why)};
   }
 }
@@ -72,7 +73,8 @@ Status ShardLoader::find_shards() {
   if (Status expected = login_.expect_cluster_of(client); !expected) return expected;  // shards may have joined
   const Result<resp::Reply> reply = client.call({"CLUSTER", "SHARDS"});
   if (!reply) return reply.error();
-  if (reply->elements.empty()) return Error{ErrorCode::kIo, node.text() + " does not list the shards: " + reply->text};
+  if (reply->elements.empty())
+    return Error{ErrorCode::kUnavailable, node.text() + " does not list the shards: " + reply->text};
   // A key whose slot is listed nowhere goes to the first shard, whose reply tells why.
   owners_.assign(store::kSlotCount, 0);
   for (const resp::Reply& description : reply->elements) {
@@ -95,7 +97,7 @@ Status ShardLoader::add_shard(const resp::Reply& description, const std::string&
     const std::string& id = value_in_map(node, "id").text;
     if (shard.name.empty() || id < shard.name) shard.name = id;
   }
-  if (shard.leader.host.empty()) return Error{ErrorCode::kIo, "a shard has no leader"};
+  if (shard.leader.host.empty()) return Error{ErrorCode::kUnavailable, "a shard has no leader"};
   const std::vector<resp::Reply>& bounds = value_in_map(description, "slots").elements;
   for (std::size_t i = 0; i + 1 < bounds.size(); i += 2) {
     const auto last = static_cast<std::size_t>(bounds[i + 1].integer);
@@ -148,7 +150,7 @@ Status ShardLoader::send_round(std::deque<ImportRequest>& requests, const Answer
     Status sent = pipeline.empty() ? Done{} : connect(shards_[i], requests.front().db);
     if (sent && !pipeline.empty()) sent = shards_[i].client.send(pipeline);
     if (sent) continue;
-    if (sent.error().code == ErrorCode::kInvalid) return sent;
+    if (!client::may_retry(sent.error())) return sent;
     shards_[i].client.close();
     outcome = sent;
   }

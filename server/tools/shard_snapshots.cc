@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "resp/request.h"
+#include "server/client/errors.h"
 #include "server/tools/backup_manifest.h"
 
 namespace redraft::tools {
@@ -34,7 +35,7 @@ Result<resp::Reply> step_result(Result<resp::Reply> reply) {
   if (!reply || reply->type != ReplyType::kError) return reply;
   const std::string_view text = reply->text;
   if (text.starts_with("TRYAGAIN ") || text.starts_with("CLUSTERDOWN ") || text.starts_with("LOADING ")) {
-    return Error{ErrorCode::kIo, std::string(text.substr(text.find(' ') + 1))};
+    return Error{ErrorCode::kUnavailable, std::string(text.substr(text.find(' ') + 1))};
   }
   return Error{ErrorCode::kInvalid, fmt::format("the server refused REPLCONF or SYNC: {}", text)};
 }
@@ -116,14 +117,14 @@ class SnapshotRound {
     store::SlotSet missing = assigned_;
     missing.remove(served_);
     if (missing.empty()) return Done{};
-    return Error{ErrorCode::kIo, fmt::format("no shard serves the slots {}", missing.text())};
+    return Error{ErrorCode::kUnavailable, fmt::format("no shard serves the slots {}", missing.text())};
   }
 
   std::vector<ShardStream> take_streams() { return std::move(streams_); }
 
  private:
   Status request_snapshots(const std::vector<resp::Reply>& locks) {
-    const Error changed{ErrorCode::kIo, "a shard is joining or leaving the cluster"};
+    const Error changed{ErrorCode::kUnavailable, "a shard is joining or leaving the cluster"};
     if (locks.size() != 2 * streams_.size()) return changed;
     for (std::size_t i = 0; i < streams_.size(); ++i) {
       if (locks[2 * i].integer != streams_[i].shard) return changed;
@@ -142,8 +143,10 @@ class SnapshotRound {
     const std::optional<store::SlotSet> served = parse_slot_ranges(reply->elements[1].text);
     const std::optional<store::SlotSet> assigned = parse_slot_ranges(reply->elements[2].text);
     if (!served || !assigned) return unexpected_step_reply();
-    if (reply->elements[0].integer != stream.shard) return Error{ErrorCode::kIo, "its address leads to another shard"};
-    if (served_.intersects(*served)) return Error{ErrorCode::kIo, "another shard serves some of its slots too"};
+    if (reply->elements[0].integer != stream.shard)
+      return Error{ErrorCode::kUnavailable, "its address leads to another shard"};
+    if (served_.intersects(*served))
+      return Error{ErrorCode::kUnavailable, "another shard serves some of its slots too"};
     stream.slots = *served;
     served_.add(*served);
     assigned_.add(*assigned);
@@ -182,9 +185,10 @@ Result<std::vector<ShardStream>> begin_shard_snapshots(const client::Login& logi
       }
     }
     if (begun) return round.take_streams();
-    if (begun.error().code == ErrorCode::kInvalid) return begun.error();
+    if (!client::may_retry(begun.error())) return begun.error();
     if (Clock::now() < deadline && locks < kLocksMax && slow_locks < kSlowLocksMax) continue;
-    return Error{ErrorCode::kIo, "cannot take snapshots of all shards at one instant: " + begun.error().message};
+    return Error{ErrorCode::kUnavailable,
+                 "cannot take snapshots of all shards at one instant: " + begun.error().message};
   }
 }
 
