@@ -56,7 +56,7 @@ TEST(ErrorOfReply, OnlyWholeWordsAtTheBeginningDecide) {
 TEST(ErrorOfReply, RecognizesTheRepliesOfANodeThatHaveNoCode) {
   EXPECT_EQ(code_of(replica::kSeveralShards), ErrorCode::kSeveralShards);
   EXPECT_EQ(code_of(replica::kSlotsMovingError), ErrorCode::kInUse);
-  EXPECT_EQ(code_of(replica::kNoClusterSupport), ErrorCode::kUnknownCommand);
+  EXPECT_EQ(code_of(replica::local::kNoClusterSupport), ErrorCode::kUnknownCommand);
 }
 
 TEST(Client, TellsARefusalFromATimeoutAndFromALostConnection) {
