@@ -115,8 +115,8 @@ Status export_data(const Arguments& arguments, Console& console) {
 Status import_data(const Arguments& arguments, Console& console) {
   const Result<Endpoint> node = answering_node(arguments);
   if (Status confirmed = node ? confirm_import(*node, console) : node.error(); !confirmed) return confirmed;
-  tools::Importer importer({arguments.list("FILE"), node->address, node->login, console.progress_bar("Importing"),
-                            node->change_timeout, arguments.has("--partial")});
+  tools::Importer importer(
+      {arguments.list("FILE"), *node, console.progress_bar("Importing"), arguments.has("--partial")});
   Status imported = importer.import();
   const tools::Importer::Counts counts = importer.counts();
   console.print(fmt::format("Imported {} keys and {} function libraries", counts.keys, counts.libraries));

@@ -114,9 +114,7 @@ Status Cluster::ask_any_node() {
 }
 
 std::shared_ptr<const client::ClusterIdentity> Cluster::identity() const {
-  std::string text = "\n";
-  for (const http::Info::Field& field : view_.fields()) text += field.name + ":" + field.value + "\r\n";
-  return std::make_shared<const client::ClusterIdentity>(text);
+  return std::make_shared<const client::ClusterIdentity>(view_);
 }
 
 void Cluster::ask_members() {

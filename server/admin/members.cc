@@ -312,7 +312,7 @@ Status check_new_member(const Cluster& cluster, Client& client, const std::strin
   const bool is_foreign =
       info.text("raft_role").empty() || info.text("raft_role") == "removed" ||
       (info.number("raft_nodes") != 0 &&
-       !cluster.identity()->contains(client::ClusterIdentity(reply->text), client::ClusterIdentity::kSameGroup));
+       !cluster.identity()->contains(client::ClusterIdentity(info), client::ClusterIdentity::kSameGroup));
   if (!is_foreign || info.text("loading") == "1") return Done{};
   return refusal(
       fmt::format("The server at {} does not wait to join. Start it with an empty directory and --join wait", address));

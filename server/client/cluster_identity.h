@@ -2,12 +2,10 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
-#include <string_view>
+#include <vector>
 
-#include "base/result.h"
-#include "server/client/blocking_client.h"
+#include "server/http/info.h"
 
 namespace redraft::client {
 
@@ -18,10 +16,8 @@ class ClusterIdentity {
   static constexpr std::uint64_t kAnyShard = 0;
   static constexpr std::uint64_t kSameGroup = ~std::uint64_t{0};  // as the node that this identity is from
 
-  // Takes the text of INFO with the sections `replication`, `raft` and `shards`.
-  explicit ClusterIdentity(std::string_view info);
-  // Asks the server. If it refuses INFO or is no redraft node, the result is not `known`.
-  [[nodiscard]] static Result<ClusterIdentity> ask(BlockingClient& client);
+  // Needs the sections `replication`, `raft` and `shards`. Without them, the result is not `known`.
+  explicit ClusterIdentity(const http::Info& info);
 
   [[nodiscard]] bool known() const { return !group_.empty(); }
   // Returns true if `node` is in the group that this cluster has as that shard.
@@ -30,7 +26,7 @@ class ClusterIdentity {
  private:
   std::string group_;
   std::uint64_t shard_ = 0;
-  std::map<std::uint64_t, std::set<std::string>> names_;  // of each shard's nodes, which derive from its group's id
+  std::map<std::uint64_t, std::vector<std::string>> names_;  // of each shard's nodes; derived from its group's id
 };
 
 }  // namespace redraft::client

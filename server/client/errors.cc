@@ -1,5 +1,7 @@
 #include "server/client/errors.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -54,6 +56,16 @@ Result<resp::Reply> checked(Result<resp::Reply> reply) {
 bool may_retry(const Error& error) {
   using enum ErrorCode;
   return std::ranges::count(std::array{kUnreachable, kTimedOut, kLoading, kUnavailable, kRedirected}, error.code) != 0;
+}
+
+Error refusal_of(std::string_view what, const Error& error) {
+  return may_retry(error) ? error : Error{error.code, fmt::format("the server refused {}: {}", what, error.message)};
+}
+
+std::optional<ServerAddress> redirect_target(const Error& error) {
+  if (!error.message.starts_with("MOVED ")) return std::nullopt;
+  const Result<ServerAddress> target = ServerAddress::parse(error.message.substr(error.message.rfind(' ') + 1));
+  return target ? std::optional(*target) : std::nullopt;
 }
 
 }  // namespace redraft::client

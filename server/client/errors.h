@@ -1,10 +1,13 @@
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/result.h"
 #include "resp/reply_reader.h"
+#include "server/client/blocking_client.h"
 
 // The errors of a tool that talks to a server. Their ErrorCode is decided here and in BlockingClient, and all other
 // code decides by it. Code that adds context to a message keeps the code.
@@ -19,6 +22,11 @@ namespace redraft::client {
 // Returns whether the error may pass by itself, or at another node. The command may have run nevertheless, so send it
 // again only if running it twice does no harm.
 [[nodiscard]] bool may_retry(const Error& error);
+
+// Says in the message that the server has refused `what`, unless the error may be retried.
+[[nodiscard]] Error refusal_of(std::string_view what, const Error& error);
+// Returns the node that a MOVED reply names.
+[[nodiscard]] std::optional<ServerAddress> redirect_target(const Error& error);
 
 template <class T>
 [[nodiscard]] bool failed_with(const Result<T>& result, ErrorCode code) {

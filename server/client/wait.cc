@@ -13,6 +13,7 @@ std::atomic<bool> was_interrupted = false;
 }  // namespace
 
 Status Wait::until(const std::function<Status()>& attempt) {
+  has_progressed_ = false;
   for (auto began = std::chrono::steady_clock::now();;) {
     Status outcome = attempt();
     if (outcome || !may_retry(outcome.error())) return outcome;

@@ -2,7 +2,7 @@
 add_library(tools
   backup_tool.cc directory_owner.cc exporter.cc importer.cc module_notes.cc log_listing.cc offline_tools.cc output_file.cc
   restore_tool.cc server_usage.cc tool_options.cc utc_time.cc
-  backup_directory.cc backup_manifest.cc rdb_joiner.cc shard_loader.cc shard_snapshots.cc)
+  backup_directory.cc backup_manifest.cc rdb_joiner.cc shard_snapshots.cc)
 target_sources(tools PRIVATE
   restore/archive_check.cc restore/archive_source.cc restore/archived_cluster.cc restore/archived_node.cc
   restore/backup_source.cc restore/backup_stream.cc restore/consistent_cut.cc restore/instant_search.cc

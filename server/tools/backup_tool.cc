@@ -14,7 +14,6 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/net/entropy.h"
-#include "server/replica/cluster_errors.h"
 #include "server/tools/backup_directory.h"
 #include "server/tools/output_file.h"
 #include "server/tools/restore/backup_stream.h"
@@ -43,22 +42,17 @@ class RateLimiter {
   steady_clock::time_point begin_ = steady_clock::now();
 };
 
-// Sets the options of the transfer. Returns false if the node cannot serve the backup alone.
-Result<bool> configure_backup(client::BlockingClient& client, const BackupOptions& options) {
-  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
+// Sets the options of the transfer. Fails with kSeveralShards if the node cannot serve the backup alone.
+Status configure_backup(client::Client& client, const BackupOptions& options) {
+  client::Request words{"REPLCONF", "capa", "pieces", "capa", "progress"};
   if (options.single_shard) words.insert(words.end(), {"capa", "single-shard"});
   words.insert(words.end(), {"snapshot-only", "1"});
   if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
   const Result<resp::Reply> reply = client.call(words);
-  if (!reply) return reply.error();
-  if (reply->type == resp::Reply::Type::kError) {
-    if (reply->text == replica::kSeveralShards) return false;
-    return Error{ErrorCode::kInvalid, fmt::format("the server refused the backup request (REPLCONF): {}", reply->text)};
-  }
-  return true;
+  return reply ? Status(Done{}) : client::refusal_of("the backup request (REPLCONF)", reply.error());
 }
 
-Result<snapshot::FileKey> receive_snapshot(client::BlockingClient& client, std::uint64_t rate_mb, OutputFile& output,
+Result<snapshot::FileKey> receive_snapshot(client::Client& client, std::uint64_t rate_mb, OutputFile& output,
                                            const Progress& progress) {
   RateLimiter limiter(rate_mb << 20);
   const std::uint64_t begin = output.size();
@@ -149,7 +143,7 @@ Result<BackupSummary> back_up_shards(const client::Login& login, const BackupOpt
   return summary;
 }
 
-Result<BackupSummary> back_up_node(client::BlockingClient& client, const BackupOptions& options) {
+Result<BackupSummary> back_up_node(client::Client& client, const BackupOptions& options) {
   OutputFile output(options.path);
   Status done = output.open();
   if (done) done = client.send(resp::encode_request({"SYNC"}));
@@ -160,15 +154,10 @@ Result<BackupSummary> back_up_node(client::BlockingClient& client, const BackupO
 }
 
 Result<BackupSummary> write_backup(const client::Login& login, const BackupOptions& options) {
-  client::BlockingClient client(login.tls.get());
-  if (Status connected = login.log_in(client, options.server); !connected) return connected.error();
-  const Result<bool> alone = configure_backup(client, options);
-  if (!alone) return alone.error();
-  if (*alone) {
-    Result<BackupSummary> summary = back_up_node(client, options);
-    if (summary || !needs_all_shards(summary.error())) return summary;
-  }
-  return back_up_shards(login, options);
+  Result<client::Client> client = client::Client::open({options.server, login, client::kTransferTimeout});
+  const Status configured = client ? configure_backup(*client, options) : client.error();
+  Result<BackupSummary> summary = configured ? back_up_node(*client, options) : configured.error();
+  return client::failed_with(summary, ErrorCode::kSeveralShards) ? back_up_shards(login, options) : summary;
 }
 
 int fail(const std::string& message) {

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "resp/request.h"
-#include "server/replica/cluster_errors.h"
 #include "server/tools/module_notes.h"
 #include "server/tools/output_file.h"
 #include "server/tools/rdb_joiner.h"
@@ -21,27 +20,14 @@
 namespace redraft::tools {
 namespace {
 
-std::vector<std::string_view> format_options(const ExportOptions& options) {
-  std::vector<std::string_view> words{"rdb-only", "1"};
+client::Request format_options(const ExportOptions& options) {
+  client::Request words{"rdb-only", "1"};
   if (!options.format_for.empty()) words.insert(words.end(), {"rdb-for", options.format_for});
   return words;
 }
 
-// Sets the options of the transfer. Returns false if the node cannot serve the export alone.
-Result<bool> configure_export(client::BlockingClient& client, const ExportOptions& options) {
-  std::vector<std::string_view> words{"REPLCONF", "capa", "pieces", "capa", "progress"};
-  std::ranges::copy(format_options(options), std::back_inserter(words));
-  if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
-  if (!options.single_shard) words.insert(words.end(), {"capa", "all-shards"});
-  const Result<resp::Reply> reply = client.call(words);
-  if (!reply) return reply.error();
-  if (reply->type != resp::Reply::Type::kError) return true;
-  if (reply->text == replica::kSeveralShards) return false;
-  return sync_error(reply->text);
-}
-
 // Returns the pieces of a node's RDB file, and verifies the checksum before it reports the end.
-RdbPieces verified_pieces(client::BlockingClient& client, const Progress& progress) {
+RdbPieces verified_pieces(client::Client& client, const Progress& progress) {
   return [&client, progress, checksum = RdbChecksum()]() mutable -> Result<std::string> {
     Result<std::string> piece = receive_piece(client, progress);
     if (!piece) return piece;
@@ -51,8 +37,13 @@ RdbPieces verified_pieces(client::BlockingClient& client, const Progress& progre
   };
 }
 
-Status export_node(client::BlockingClient& client, const ExportOptions& options, OutputFile& target,
-                   ModuleNotes& notes) {
+// Fails with kSeveralShards if the node cannot serve the export alone.
+Status export_node(client::Client& client, const ExportOptions& options, OutputFile& target, ModuleNotes& notes) {
+  client::Request words{"REPLCONF", "capa", "pieces", "capa", "progress"};
+  std::ranges::copy(format_options(options), std::back_inserter(words));
+  if (options.allow_stale) words.insert(words.end(), {"capa", "stale"});
+  if (!options.single_shard) words.insert(words.end(), {"capa", "all-shards"});
+  if (const Result<resp::Reply> reply = client.call(words); !reply) return client::refusal_of("SYNC", reply.error());
   if (Status sent = client.send(resp::encode_request({"SYNC"})); !sent) return sent;
   for (const RdbPieces next = notes.watch(verified_pieces(client, options.progress));;) {
     const Result<std::string> piece = next();
@@ -95,16 +86,13 @@ std::string ExportSummary::text() const {
 }
 
 Result<ExportSummary> export_rdb(const client::Login& login, const ExportOptions& options) {
-  client::BlockingClient client(login.tls.get());
+  Result<client::Client> client = client::Client::open({options.server, login, client::kTransferTimeout});
   OutputFile target(options.path);
   ModuleNotes notes;
   std::uint64_t shards = 1;
-  Status done = login.log_in(client, options.server);
-  if (done) done = target.open();
-  const Result<bool> alone = done ? configure_export(client, options) : done.error();
-  if (!alone) done = alone.error();
-  if (done && *alone) done = export_node(client, options, target, notes);
-  if (done ? !*alone : needs_all_shards(done.error())) done = export_shards(login, options, target, notes, shards);
+  Status done = client ? target.open() : client.error();
+  if (done) done = export_node(*client, options, target, notes);
+  if (client::failed_with(done, ErrorCode::kSeveralShards)) done = export_shards(login, options, target, notes, shards);
   if (done) done = target.finish();
   const Result<std::vector<std::string>> sentences = done ? notes.finish(options.path) : done.error();
   if (!sentences) return Error{sentences.error().code, "Export failed: " + sentences.error().message};

@@ -9,16 +9,15 @@
 #include <utility>
 
 #include "resp/request.h"
-#include "server/client/errors.h"
+#include "server/client/wait.h"
 #include "server/tools/backup_manifest.h"
 
 namespace redraft::tools {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-using ReplyType = resp::Reply::Type;
 
-constexpr std::chrono::seconds kSnapshotsPatience{15};  // without the waits for snapshots that are being taken
+constexpr std::chrono::seconds kSnapshotsPatience{15};  // for all leaders to be ready
 constexpr std::chrono::milliseconds kSnapshotsRetryPause{200};
 constexpr std::chrono::milliseconds kPreparePause{50};
 constexpr std::chrono::microseconds kLockPollPause{500};
@@ -27,28 +26,17 @@ constexpr int kLocksMax = 20;  // each lock pauses the clients
 constexpr std::chrono::milliseconds kSlowLock{500};
 constexpr std::chrono::seconds kSlowLockPause{3};
 constexpr int kSlowLocksMax = 2;
-constexpr int kStepTimeout_ms = 5'000;
-constexpr int kTransferTimeout_ms = 30'000;
+constexpr std::chrono::seconds kStepTimeout{5};
 
-// In this file, an error of kind kInvalid is final. Any other error leads to another try.
-Result<resp::Reply> step_result(Result<resp::Reply> reply) {
-  if (!reply || reply->type != ReplyType::kError) return reply;
-  const std::string_view text = reply->text;
-  if (text.starts_with("TRYAGAIN ") || text.starts_with("CLUSTERDOWN ") || text.starts_with("LOADING ")) {
-    return Error{ErrorCode::kUnavailable, std::string(text.substr(text.find(' ') + 1))};
-  }
-  return Error{ErrorCode::kInvalid, fmt::format("the server refused REPLCONF or SYNC: {}", text)};
-}
-
-Result<resp::Reply> run_step(client::BlockingClient& client, std::string_view step) {
-  return step_result(client.call({"REPLCONF", "shards", step}));
+Result<resp::Reply> run_step(client::Client& client, const std::string& step) {
+  return client.call({"REPLCONF", "shards", step});
 }
 
 // Skips the replies that only confirm or keep the connection alive.
-Result<resp::Reply> receive_description(client::BlockingClient& client) {
+Result<resp::Reply> receive_description(client::Client& client) {
   for (;;) {
-    Result<resp::Reply> reply = step_result(client.receive());
-    if (!reply || reply->type != ReplyType::kSimple) return reply;
+    Result<resp::Reply> reply = client.receive();
+    if (!reply || reply->type != resp::Reply::Type::kSimple) return reply;
   }
 }
 
@@ -59,29 +47,26 @@ Error unexpected_step_reply() {
 // One try. Its destructor closes the coordinator's connection, which releases any locks.
 class SnapshotRound {
  public:
-  explicit SnapshotRound(const client::Login& login) : login_(login), coordinator_(login.tls.get()) {}
-
   // Connects to every leader, and sets the options of the transfers.
-  Status connect(const client::ServerAddress& server, const std::vector<std::string_view>& format) {
-    coordinator_.set_timeout(kStepTimeout_ms);
-    Status connected = login_.log_in(coordinator_, server);
-    if (connected) connected = login_.expect_cluster_of(coordinator_);
-    const Result<resp::Reply> leaders = connected ? run_step(coordinator_, "list") : connected.error();
-    if (!leaders) return leaders.error();
-    std::vector<std::string_view> options{"REPLCONF", "capa", "pieces", "capa", "progress"};
+  Status connect(client::Endpoint node, const client::Request& format) {
+    Result<client::Client> first = client::Client::open(node);
+    const Result<http::Info> info = first ? first->describe() : first.error();
+    if (!info) return info.error();
+    node.login.expect_cluster_of(*info);
+    const Result<resp::Reply> leaders = run_step(*first, "list");
+    if (!leaders) return client::refusal_of("REPLCONF", leaders.error());
+    client::Request options{"REPLCONF", "capa", "pieces", "capa", "progress"};
     options.insert(options.end(), format.begin(), format.end());
     for (const resp::Reply& leader : leaders->elements) {
       if (leader.elements.size() != 3) return unexpected_step_reply();
       const auto shard = static_cast<std::uint32_t>(leader.elements[0].integer);
-      const client::ServerAddress address{leader.elements[1].text, std::to_string(leader.elements[2].integer)};
-      client::BlockingClient client(login_.tls.get());
-      client.set_timeout(kStepTimeout_ms);
-      login_.shard = shard;
-      Status ready = login_.log_in(client, address);
-      if (ready && streams_.empty()) ready = login_.log_in(coordinator_, address);
-      const Result<resp::Reply> configured = ready ? step_result(client.call(options)) : ready.error();
+      node.address = {leader.elements[1].text, std::to_string(leader.elements[2].integer)};
+      node.login.shard = shard;
+      if (streams_.empty()) coordinator_ = client::Client::open(node);
+      Result<client::Client> client = coordinator_ ? client::Client::open(node) : coordinator_.error();
+      const Result<resp::Reply> configured = client ? client->call(options) : client.error();
       if (!configured) return error_of_shard(shard, configured.error());
-      streams_.push_back({shard, std::move(client)});
+      streams_.push_back({shard, std::move(*client)});
     }
     return streams_.empty() ? unexpected_step_reply() : Status(Done{});
   }
@@ -103,21 +88,21 @@ class SnapshotRound {
   // Clients wait during this function. Each leader checks that it still holds its lock when its snapshot begins, so
   // the snapshots fit together even if the coordinator fails meanwhile.
   Status lock_and_begin() {
-    Result<resp::Reply> locks = run_step(coordinator_, "lock");
+    Result<resp::Reply> locks = run_step(*coordinator_, "lock");
     while (locks && locks->elements.empty()) {
       std::this_thread::sleep_for(kLockPollPause);
-      locks = run_step(coordinator_, "lock");
+      locks = run_step(*coordinator_, "lock");
     }
     if (!locks) return locks.error();
     if (Status requested = request_snapshots(locks->elements); !requested) return requested;
     for (ShardStream& stream : streams_) {
       if (Status begun = await_snapshot(stream); !begun) return error_of_shard(stream.shard, begun.error());
     }
-    coordinator_.close();
+    coordinator_->close();
     store::SlotSet missing = assigned_;
     missing.remove(served_);
     if (missing.empty()) return Done{};
-    return Error{ErrorCode::kUnavailable, fmt::format("no shard serves the slots {}", missing.text())};
+    return client::not_yet(fmt::format("no shard serves the slots {}", missing.text()));
   }
 
   std::vector<ShardStream> take_streams() { return std::move(streams_); }
@@ -143,19 +128,16 @@ class SnapshotRound {
     const std::optional<store::SlotSet> served = parse_slot_ranges(reply->elements[1].text);
     const std::optional<store::SlotSet> assigned = parse_slot_ranges(reply->elements[2].text);
     if (!served || !assigned) return unexpected_step_reply();
-    if (reply->elements[0].integer != stream.shard)
-      return Error{ErrorCode::kUnavailable, "its address leads to another shard"};
-    if (served_.intersects(*served))
-      return Error{ErrorCode::kUnavailable, "another shard serves some of its slots too"};
+    if (reply->elements[0].integer != stream.shard) return client::not_yet("its address leads to another shard");
+    if (served_.intersects(*served)) return client::not_yet("another shard serves some of its slots too");
     stream.slots = *served;
     served_.add(*served);
     assigned_.add(*assigned);
-    stream.client.set_timeout(kTransferTimeout_ms);
+    stream.client.set_timeout(client::kTransferTimeout);
     return Done{};
   }
 
-  client::Login login_;
-  client::BlockingClient coordinator_;
+  Result<client::Client> coordinator_ = client::not_yet("no leader is connected");
   std::vector<ShardStream> streams_;
   store::SlotSet served_;
   store::SlotSet assigned_;  // according to any shard
@@ -164,32 +146,29 @@ class SnapshotRound {
 }  // namespace
 
 Result<std::vector<ShardStream>> begin_shard_snapshots(const client::Login& login, const client::ServerAddress& server,
-                                                       const std::vector<std::string_view>& format) {
-  Clock::time_point deadline = Clock::now() + kSnapshotsPatience;
+                                                       const client::Request& format) {
+  std::vector<ShardStream> streams;
   int locks = 0;
   int slow_locks = 0;
-  for (std::chrono::milliseconds pause{0};; std::this_thread::sleep_for(pause)) {
-    pause = kSnapshotsRetryPause;
-    SnapshotRound round(login);
-    Status begun = round.connect(server, format);
-    const Clock::time_point connected = Clock::now();
+  bool must_rest = false;
+  client::Wait wait(kSnapshotsPatience, kSnapshotsRetryPause);
+  const Status outcome = wait.until([&]() -> Status {
+    if (std::exchange(must_rest, false)) std::this_thread::sleep_for(kSlowLockPause);
+    SnapshotRound round;
+    Status begun = round.connect({server, login, kStepTimeout}, format);
     if (begun) begun = round.prepare();
-    if (begun) {
-      const Clock::time_point prepared = Clock::now();
-      deadline += prepared - connected;
-      ++locks;
-      begun = round.lock_and_begin();
-      if (Clock::now() - prepared >= kSlowLock) {
-        ++slow_locks;
-        pause = kSlowLockPause;
-      }
-    }
-    if (begun) return round.take_streams();
-    if (!client::may_retry(begun.error())) return begun.error();
-    if (Clock::now() < deadline && locks < kLocksMax && slow_locks < kSlowLocksMax) continue;
-    return Error{ErrorCode::kUnavailable,
-                 "cannot take snapshots of all shards at one instant: " + begun.error().message};
-  }
+    if (!begun) return begun;
+    wait.progressed();
+    const Clock::time_point prepared = Clock::now();
+    begun = round.lock_and_begin();
+    if (begun) streams = round.take_streams();
+    must_rest = Clock::now() - prepared >= kSlowLock;
+    slow_locks += must_rest ? 1 : 0;
+    if (begun || (++locks < kLocksMax && slow_locks < kSlowLocksMax)) return begun;
+    return Error{ErrorCode::kInvalid, begun.error().message};
+  });
+  if (outcome) return streams;
+  return Error{outcome.error().code, "cannot take snapshots of all shards at one instant: " + outcome.error().message};
 }
 
 Error error_of_shard(std::uint32_t shard, const Error& error) {

@@ -5,9 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "resp/number.h"
-#include "server/redis_link/info_field.h"
-
 namespace redraft::tools {
 
 Result<client::Login> parse_tool_options(std::span<const std::string> arguments, ValueOptions values,
@@ -43,11 +40,6 @@ Result<client::Login> parse_tool_options(std::span<const std::string> arguments,
   if (!context) return context.error();
   options.tls = std::move(*context);
   return options;
-}
-
-std::uint64_t count_shards(client::BlockingClient& client) {
-  const Result<resp::Reply> reply = client.call({"INFO", "cluster"});
-  return reply ? resp::parse_uint64(redis_link::info_field(reply->text, "cluster_shards")).value_or(1) : 1;
 }
 
 }  // namespace redraft::tools

@@ -1,12 +1,11 @@
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <span>
 #include <string>
 
 #include "base/result.h"
-#include "server/client/login.h"
+#include "server/client/client.h"
 
 namespace redraft::tools {
 
@@ -19,8 +18,5 @@ using FlagOptions = std::map<std::string_view, bool*>;
 // environment variable REDISCLI_AUTH. Returns kInvalid for any other option.
 [[nodiscard]] Result<client::Login> parse_tool_options(std::span<const std::string> arguments, ValueOptions values,
                                                        FlagOptions flags);
-
-// Returns the number of shards in the server's cluster. A server that does not tell counts as one.
-[[nodiscard]] std::uint64_t count_shards(client::BlockingClient& client);
 
 }  // namespace redraft::tools

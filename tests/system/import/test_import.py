@@ -398,6 +398,22 @@ class Import(unittest.TestCase):
             with cluster.connect() as leader:
                 self.assertEqual(leader.ask("GET", "k"), b"v")
 
+    def test_another_member_is_asked_when_the_given_leader_is_lost(self):
+        with Cluster(3, short_timeout=True) as cluster, cluster.connect() as leader, \
+                tempfile.NamedTemporaryFile() as file:
+            file.write(dump(string(b"k", b"v")))
+            file.flush()
+            leader.ask("CLIENT", "PAUSE", 60000, "WRITE")
+            lost = cluster.wait_leader()
+            words = [SERVER, "--import", file.name, f"127.0.0.1:{lost.port}"]
+            with subprocess.Popen(words, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as importer:
+                wait_for(lambda: leader.info("clients")["blocked_clients"] == "1", "paused import")
+                lost.kill()
+                error = importer.communicate(timeout=90)[1]
+            self.assertEqual(importer.returncode, 0, error)
+            with cluster.connect() as successor:
+                self.assertEqual(successor.ask("GET", "k"), b"v")
+
     def test_evictions_before_a_leader_change_are_a_failure(self):
         options = ["--maxmemory", "1mb", "--maxmemory-policy", "allkeys-random"]
         with Cluster(3, options=options) as cluster, cluster.connect() as leader, tempfile.NamedTemporaryFile() as file:
