@@ -107,6 +107,7 @@ Status search_log(const Arguments& arguments, Console& console) {
     const auto cluster =
         tools::ArchivedCluster::find(*files, {.paths = {path}, .cluster = arguments.text("--cluster")});
     if (!cluster) listed = cluster.error();
+    for (const std::string& note : cluster ? cluster->notes : std::vector<std::string>()) console.note(note);
     for (const auto& [number, nodes] : cluster ? cluster->shards : tools::ArchivesByShard()) {
       shard = cluster->shards.size() > 1 ? number : 0;
       const Result<const tools::ArchivedNode*> node = cluster->folder_for(*files, number, {});

@@ -6,5 +6,6 @@ add_library(tools
 target_sources(tools PRIVATE
   restore/archive_check.cc restore/archive_source.cc restore/archived_cluster.cc restore/archived_node.cc
   restore/backup_source.cc restore/backup_stream.cc restore/consistent_cut.cc restore/instant_search.cc
-  restore/new_group.cc restore/settlement.cc restore/shard_replay.cc restore/snapshot_head.cc restore/source.cc)
+  restore/lineage.cc restore/new_group.cc restore/settlement.cc restore/shard_replay.cc restore/snapshot_head.cc
+  restore/source.cc)
 target_link_libraries(tools PUBLIC net redis_link snapshot PRIVATE fmt::fmt)

@@ -12,13 +12,14 @@
 
 #include "base/file_system.h"
 #include "server/net/disk_threads.h"
-#include "server/net/entropy.h"
 #include "server/net/exit_status.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive.h"
 #include "server/replica/disk/directory_report.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/log_listing.h"
+#include "server/tools/restore/archived_cluster.h"
+#include "server/tools/restore/lineage.h"
 
 namespace redraft::tools {
 namespace {
@@ -62,7 +63,7 @@ int dump(FileSystem& files, const std::string& path) {
   if (files.exists(path + "/wal")) {
     dumped = replica::dump_directory(files, path, print);
   } else {
-    const Result<std::string> archive = replica::find_archive(files, path);
+    const Result<std::string> archive = find_archive_to_list(files, path);
     dumped = archive ? list_archive(files, *archive, [](const LogLine& line) { print(line.text()); }) : archive.error();
   }
   return dumped.ok() ? static_cast<int>(ExitStatus::kClean) : refuse(dumped.error());
@@ -165,10 +166,9 @@ Result<std::string> Survivors::recover(FileSystem& files, bool reattaches) const
     former.voters += member.voter ? 1 : 0;
   }
   decision += former.line();
-  std::array<std::uint8_t, 28> random{};
-  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
+  const replica::NewNames names = names_of_successor(former.id, std::nullopt);
   const DirectoryOwner owner(paths[0]);
-  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, random, reattaches);
+  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, names, reattaches);
   const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return cluster ? owned.error() : cluster.error();
   return fmt::format("{0} is now the only node of the new cluster {1}. The recovery is recorded in {0}/recovery.txt",

@@ -37,26 +37,22 @@ class ArchiveSource final : public RestoreSource {
   }
 
   Result<RestoreSummary> restore_alone(std::uint32_t shard, const RestoreDestination& to) override {
-    if (described_.contains(shard)) return restore_from(described_.at(shard), to, nullptr);
-    const Result<const ArchivedNode*> node = folder_of_lone(shard);
-    return node ? restore_from({(*node)->path(), options_.target}, to, nullptr) : node.error();
+    const Result<Origin> origin = described_.contains(shard) ? described_.at(shard) : origin_of_lone(shard);
+    return origin ? restore_from(*origin, to, nullptr) : origin.error();
   }
 
   Result<LoneShard> describe_alone(std::uint32_t shard) override {
-    const Result<const ArchivedNode*> folder = folder_of_lone(shard);
-    if (!folder) return folder.error();
-    const Result<replica::RestoredPoint> point =
-        replica::find_restore_point(files_, (*folder)->path(), options_.target);
-    if (!point) return point.error();
-    described_[shard] = {(*folder)->path(), {.index = point->index, .time_ms = {}}};
-    ArchivedNode node = **folder;
+    const Result<Origin> origin = origin_of_lone(shard);
+    if (!origin) return origin.error();
+    described_[shard] = *origin;
+    ArchivedNode node = *origin->node;
     // A replay discards a corrupt snapshot, and the next one starts from an older snapshot.
     for (;;) {
       const std::size_t snapshots = node.contents.snapshots.size();
-      const std::uint64_t index = point->index.value;
+      const std::uint64_t index = origin->point.index.value;
       Result<ReplayedShard> replayed =
           replay_shard(files_, node, node.base_for(index, kNeverLogged), index, kNeverLogged);
-      if (replayed) return LoneShard{*point, std::move(replayed->state)};
+      if (replayed) return LoneShard{origin->point, std::move(replayed->state)};
       if (node.contents.snapshots.size() == snapshots) return replayed.error();
     }
   }
@@ -68,23 +64,29 @@ class ArchiveSource final : public RestoreSource {
 
  private:
   struct Origin {
-    std::string folder;
-    replica::RestoreTarget target;
+    const ArchivedNode* node = nullptr;
+    replica::RestoredPoint point;
   };
 
-  Result<const ArchivedNode*> folder_of_lone(std::uint32_t shard) {
+  Result<Origin> origin_of_lone(std::uint32_t shard) {
     if (options_.index_shard != 0 && options_.index_shard != shard) {
       return Error{ErrorCode::kInvalid, fmt::format("--to-index must name an entry of shard {}", shard)};
     }
-    return cluster_.folder_for(files_, shard, options_.target);
+    const Result<const ArchivedNode*> node = cluster_.folder_for(files_, shard, options_.target);
+    if (!node) return node.error();
+    const Result<replica::RestoredPoint> point = replica::find_restore_point(files_, (*node)->path(), options_.target);
+    if (!point) return point.error();
+    return Origin{*node, *point};
   }
 
   Result<RestoreSummary> restore_from(const Origin& origin, const RestoreDestination& to,
                                       const ShardEpilogue* epilogue) {
     const auto fill = [&](replica::NewCluster& group) {
-      return replica::restore_archive(files_, origin.folder, origin.target, group);
+      return replica::restore_archive(files_, origin.node->path(), {.index = origin.point.index, .time_ms = {}}, group);
     };
-    return create_group(files_, to, fill, epilogue);
+    // The state of the last entry was still current at the requested time.
+    const std::uint64_t time_ms = std::max(origin.point.clock_ms, options_.target.time_ms.value_or(0));
+    return create_group(files_, to, {origin.node->group, time_ms, fill}, epilogue);
   }
 
   Result<RestorePlan> make_plan() {
@@ -113,12 +115,9 @@ class ArchiveSource final : public RestoreSource {
     if (options_.index_shard != 0) {
       return Error{ErrorCode::kInvalid, "the cluster has no shards, so give --to-index without one"};
     }
-    const replica::RestoreTarget& target = options_.target;
-    const Result<const ArchivedNode*> node = cluster_.folder_for(files_, store::kNoShard, target);
-    if (!node) return node.error();
-    const Result<replica::RestoredPoint> point = replica::find_restore_point(files_, (*node)->path(), target);
-    if (!point) return point.error();
-    return plan_of_group(**node, *point);
+    const Result<Origin> origin = origin_of_lone(store::kNoShard);
+    if (!origin) return origin.error();
+    return plan_of_group(*origin->node, origin->point);
   }
 
   // The first shard is the group that the others have joined.
@@ -136,11 +135,12 @@ class ArchiveSource final : public RestoreSource {
   }
 
   RestorePlan plan_of_group(const ArchivedNode& node, const replica::RestoredPoint& point) {
-    origins_[0] = {node.path(), {.index = point.index, .time_ms = {}}};
+    origins_[0] = {&node, point};
     RestorePlan found{0, {{0, point.index.value, point.clock_ms}}};
     found.shards.front().slots.add({0, store::kSlotCount - 1});
     found.lines = {
         fmt::format("Archive {}: Raft index {}, {}", node.path(), point.index.value, format_utc(point.clock_ms))};
+    found.lines.insert(found.lines.end(), cluster_.notes.begin(), cluster_.notes.end());
     // A corrupt folder that was passed over may have had later writes.
     for (const ArchivedNode* const other : cluster_.shards.begin()->second) {
       if (other == &node) continue;
@@ -163,7 +163,7 @@ class ArchiveSource final : public RestoreSource {
     found.lines.insert(found.lines.end(), cluster_.notes.begin(), cluster_.notes.end());
     for (const auto& [shard, epilogue] : settlement_.shards) {
       const ArchivedInstant::Shard& archived = instant.shards.at(shard);
-      origins_[shard] = {archived.node->path(), {.index = raft::LogIndex{archived.index}, .time_ms = {}}};
+      origins_[shard] = {archived.node, {.index = raft::LogIndex{archived.index}, .clock_ms = archived.clock_ms}};
       found.shards.push_back({shard, archived.index, archived.clock_ms, epilogue.slots.at(shard)});
       found.lines.push_back(fmt::format("Shard {}: Raft index {}, {}, {} slots, from {}", shard, archived.index,
                                         format_utc(archived.clock_ms), epilogue.slots.at(shard).count(),

@@ -13,6 +13,7 @@
 #include "base/format_utc.h"
 #include "base/hex.h"
 #include "server/net/clock.h"
+#include "server/tools/restore/lineage.h"
 
 namespace redraft::tools {
 namespace {
@@ -39,7 +40,7 @@ void wait_until_archived(FileSystem& files, const std::string& folder, std::uint
 }
 
 // A folder that ends before its group became a shard belongs to that shard. Groups that never joined, and copies that
-// were never reattached, count only if there is nothing else.
+// were never reattached, count only if there is nothing else, unless they were made from a whole cluster.
 ArchivesByCluster group_by_cluster(const std::vector<ArchivedNode*>& nodes) {
   ArchivesByCluster clusters;
   std::map<std::string, ArchivedNode::Place> places;  // by group
@@ -51,9 +52,10 @@ ArchivesByCluster group_by_cluster(const std::vector<ArchivedNode*>& nodes) {
   const bool has_shards = !clusters.empty();
   for (ArchivedNode* const node : nodes) {
     const auto place = places.find(node->group);
+    const bool is_whole_successor = !node->several && Lineage::of(node->group).born_ms != 0;
     if (place != places.end()) {
       if (node->place.cluster == 0) clusters[hex_number(place->second.cluster)][place->second.shard].push_back(node);
-    } else if (!has_shards || (!node->unjoined && !node->is_copy())) {
+    } else if (!has_shards || is_whole_successor || (!node->unjoined && !node->is_copy())) {
       clusters[node->group][node->several ? node->place.shard : store::kNoShard].push_back(node);
     }
   }
@@ -68,26 +70,66 @@ bool is_named_cluster(const ArchivesByCluster::value_type& cluster, const std::s
   return cluster.first.starts_with(name) || std::ranges::any_of(cluster.second, has_group);
 }
 
-std::uint64_t end_of_archives(const ArchivesByShard& shards) {
+// A cluster's archives, as far as they decide between that cluster and those that were restored or recovered from it.
+struct Generation {
+  std::string id;
+  Lineage lineage;
+  std::string former_id;  // of the sharded cluster from which it was restored
   std::uint64_t end_ms = 0;
-  for (const auto& [shard, nodes] : shards) end_ms = std::max(end_ms, span_at_time(nodes, kNeverLogged).range.last_ms);
-  return end_ms;
+  std::uint64_t interval_ms = 0;
+  bool reaches_target = false;
+
+  Generation(const ArchivesByCluster::value_type& cluster, const SourceOptions& options) : id(cluster.first) {
+    const std::vector<ArchivedNode*>& first_shard = cluster.second.begin()->second;
+    const auto born_ms = [](const ArchivedNode* node) { return Lineage::of(node->group).born_ms; };
+    lineage = Lineage::of(std::ranges::min(first_shard, {}, born_ms)->group);
+    // Earlier releases have given restored groups entirely random ids, so only the shard map tells their source.
+    for (const ArchivedNode* const node : first_shard) {
+      if (node->former_cluster == 0 || hex_number(node->former_cluster) == id) continue;
+      former_id = hex_number(node->former_cluster);
+      lineage.since_ms = std::max(lineage.since_ms, node->since_ms);
+    }
+    const auto& [index, time_ms] = options.target;
+    for (const auto& [shard, nodes] : cluster.second) {
+      end_ms = std::max(end_ms, span_at_time(nodes, kNeverLogged).range.last_ms);
+      interval_ms = std::max(interval_ms, nodes.back()->interval_ms);
+      if (!index || (options.index_shard != 0 && options.index_shard != shard)) continue;
+      reaches_target = reaches_target || span_at_index(nodes, index->value).node != nullptr;
+    }
+    if (time_ms) reaches_target = end_ms >= *time_ms;
+  }
+
+  // The archives of two running clusters end within one interval of each other.
+  [[nodiscard]] bool has_outlived(const Generation& older) const {
+    const bool ran_side_by_side = lineage.born_ms != 0 && older.end_ms > lineage.born_ms;
+    return end_ms > older.end_ms + (ran_side_by_side ? older.interval_ms : 0);
+  }
+};
+
+// Returns which of two related clusters cannot be meant, or null if both can.
+const Generation* ruled_out(const Generation& older, const Generation& newer, const replica::RestoreTarget& target) {
+  const std::uint64_t time_ms = target.time_ms.value_or(kNeverLogged);
+  if (older.reaches_target) {
+    if (time_ms <= newer.lineage.since_ms || !newer.reaches_target) return &newer;
+  } else if (time_ms < newer.lineage.born_ms && newer.lineage.since_ms < older.end_ms) {
+    // The newer one did not exist at that time, and lacks the last writes before it.
+    return &newer;
+  } else if (newer.reaches_target || newer.has_outlived(older)) {
+    return &older;
+  }
+  // The old majority may return after a recovery, and archive again.
+  return newer.lineage.is_recovered() ? &older : nullptr;
 }
 
-// A restored cluster may archive beside the one from which it was restored. Returns the clusters of such pairs that
-// cannot be meant: the older one if it has ended before `time_ms` and before the other, and the newer one if its
-// history begins after `time_ms`.
-std::set<std::string> replaced_clusters(const ArchivesByCluster& clusters, std::uint64_t time_ms) {
+// A restored or recovered cluster may archive beside its source. Returns the clusters that the target rules out.
+std::set<std::string> replaced_clusters(const ArchivesByCluster& clusters, const SourceOptions& options) {
+  std::vector<Generation> generations;
+  for (const auto& cluster : clusters) generations.emplace_back(cluster, options);
   std::set<std::string> replaced;
-  for (const auto& [id, shards] : clusters) {
-    for (const ArchivedNode* const node : shards.begin()->second) {
-      const auto former = clusters.find(hex_number(node->former_cluster));
-      if (former == clusters.end() || former->first == id) continue;
-      if (time_ms < node->since_ms) {
-        replaced.insert(id);
-      } else if (end_of_archives(former->second) < std::min(time_ms, end_of_archives(shards))) {
-        replaced.insert(former->first);
-      }
+  for (const Generation& older : generations) {
+    for (const Generation& newer : generations) {
+      if (newer.former_id != older.id && !newer.lineage.is_later_than(older.lineage)) continue;
+      if (const Generation* const loser = ruled_out(older, newer, options.target)) replaced.insert(loser->id);
     }
   }
   return replaced;
@@ -151,15 +193,16 @@ Result<ArchivedCluster> ArchivedCluster::find(FileSystem& files, const SourceOpt
   const ArchivesByCluster all = group_by_cluster(identified);
   ArchivesByCluster named = all;
   std::erase_if(named, [&](const auto& one) { return !is_named_cluster(one, options.cluster); });
-  if (options.cluster.empty() && !options.target.index) {
-    for (const std::string& id : replaced_clusters(all, options.target.time_ms.value_or(kNeverLogged))) {
+  if (options.cluster.empty()) {
+    for (const std::string& id : replaced_clusters(all, options)) {
       named.erase(id);
       cluster.notes.push_back(fmt::format("The archives of cluster {0}, from another time, need --cluster {0}", id));
     }
   }
   if (named.size() != 1) {
-    const std::string problem = named.empty() ? "no archive belongs to the cluster " + options.cluster
-                                              : "the archives belong to several clusters";
+    const std::string problem = named.empty() && !options.cluster.empty()
+                                    ? "no archive belongs to the cluster " + options.cluster
+                                    : "the archives belong to several clusters";
     return Error{ErrorCode::kInvalid,
                  problem + ". Choose one with --cluster ID, or give only its folders:" + list_archived_clusters(all)};
   }
@@ -197,6 +240,16 @@ Result<const ArchivedNode*> ArchivedCluster::folder_for(FileSystem& files, store
   if (current.size() == 1 || chosen->contents.legacy.empty() || !chosen->contents.logs.empty()) return chosen;
   const ArchivedNode* const furthest = furthest_when_read(files, current, target);
   return furthest != nullptr ? furthest : chosen;
+}
+
+Result<std::string> find_archive_to_list(FileSystem& files, const std::string& path) {
+  Result<std::string> only = replica::find_archive(files, path);
+  if (only || only.error().code != ErrorCode::kInvalid) return only;
+  const Result<ArchivedCluster> cluster = ArchivedCluster::find(files, {{path}});
+  if (!cluster || cluster->shards.size() != 1) return only;
+  const Result<const ArchivedNode*> node = cluster->folder_for(files, cluster->shards.begin()->first, {});
+  if (!node) return node.error();
+  return (*node)->path();
 }
 
 }  // namespace redraft::tools

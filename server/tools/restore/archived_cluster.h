@@ -21,7 +21,7 @@ struct ArchivedCluster {
   std::vector<std::string> notes;                    // name the clusters that were passed over
 
   // Fails with kInvalid if the paths have the folders of several clusters, unless `options` chooses one, or one has
-  // replaced the others by a restore.
+  // replaced the others by a restore or a recovery.
   [[nodiscard]] static Result<ArchivedCluster> find(FileSystem& files, const SourceOptions& options);
 
   // Returns the shard's number if the folders are those of only one of several shards, and otherwise 0.
@@ -30,5 +30,8 @@ struct ArchivedCluster {
   [[nodiscard]] Result<const ArchivedNode*> folder_for(FileSystem& files, store::ShardId shard,
                                                        const replica::RestoreTarget& target) const;
 };
+
+// Returns the folder in `path` that has the newest log of one group.
+[[nodiscard]] Result<std::string> find_archive_to_list(FileSystem& files, const std::string& path);
 
 }  // namespace redraft::tools

@@ -7,6 +7,7 @@
 
 #include "base/format_utc.h"
 #include "base/hex.h"
+#include "raft/stored.h"
 #include "server/tools/backup_manifest.h"
 #include "server/tools/restore/backup_stream.h"
 #include "server/tools/restore/new_group.h"
@@ -18,13 +19,19 @@ namespace {
 
 constexpr std::string_view kLostAfterBackup = "All writes after the backup are lost";
 
-GroupFiller filler_from(snapshot::SnapshotReader& reader) {
-  return [&reader](replica::NewCluster& group) -> Result<replica::RestoredPoint> {
+raft::Configuration members_in(const snapshot::SnapshotReader& reader) {
+  const Result<raft::Configuration> members = raft::decode_configuration(reader.metadata().membership);
+  return members ? *members : raft::Configuration();
+}
+
+GroupSource source_in(snapshot::SnapshotReader& reader) {
+  const auto fill = [&reader](replica::NewCluster& group) -> Result<replica::RestoredPoint> {
     reader.rewind();
     if (Status added = group.add(reader); !added) return added.error();
     const snapshot::Metadata& metadata = reader.metadata();
     return replica::RestoredPoint{.index = raft::LogIndex{metadata.index}, .clock_ms = metadata.clock_ms};
   };
+  return {members_in(reader).cluster_id(), reader.metadata().clock_ms, fill};
 }
 
 Result<LoneShard> describe_snapshot(snapshot::SnapshotReader& reader) {
@@ -70,7 +77,7 @@ class BackupOfGroup final : public RestoreSource {
 
   Result<RestoreSummary> restore_alone(std::uint32_t shard, const RestoreDestination& to) override {
     if (shard != shard_) return other_shard_error(shard);
-    Result<RestoreSummary> summary = create_group(files_, to, filler_from(*reader_));
+    Result<RestoreSummary> summary = create_group(files_, to, source_in(*reader_));
     if (!summary) return explain(summary.error());
     return summary;
   }
@@ -144,12 +151,12 @@ class BackupOfShards final : public RestoreSource {
     if (!reader) return reader.error();
     ShardEpilogue epilogue{manifest_.id, {}, static_cast<std::uint8_t>((*reader)->metadata().feature_level)};
     for (const BackupManifest::Shard& each : manifest_.shards) epilogue.slots[each.number] = each.slots;
-    return create_group(files_, to, filler_from(**reader), &epilogue);
+    return create_group(files_, to, source_in(**reader), &epilogue);
   }
 
   Result<RestoreSummary> restore_alone(std::uint32_t shard, const RestoreDestination& to) override {
     const auto reader = open_shard(shard);
-    return reader ? create_group(files_, to, filler_from(**reader)) : reader.error();
+    return reader ? create_group(files_, to, source_in(**reader)) : reader.error();
   }
 
   Result<LoneShard> describe_alone(std::uint32_t shard) override {

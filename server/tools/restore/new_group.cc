@@ -7,9 +7,9 @@
 
 #include "base/crc32c.h"
 #include "base/format_utc.h"
-#include "server/net/entropy.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/map_changes.h"
+#include "server/tools/restore/lineage.h"
 
 namespace redraft::tools {
 namespace {
@@ -82,13 +82,12 @@ Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, st
 
 }  // namespace
 
-Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupFiller& fill,
+Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupSource& source,
                                     const ShardEpilogue* epilogue) {
-  replica::NewNames random{};
-  net::random_bytes(std::span(reinterpret_cast<char*>(random.data()), random.size()));
-  const auto group = replica::NewCluster::begin(files, to.directory, random, to.node);
+  const replica::NewNames names = names_of_successor(source.group, source.time_ms);
+  const auto group = replica::NewCluster::begin(files, to.directory, names, to.node);
   if (!group) return group.error();
-  const Result<replica::RestoredPoint> point = fill(**group);
+  const Result<replica::RestoredPoint> point = source.fill(**group);
   if (!point) return point.error();
   Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
   if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);

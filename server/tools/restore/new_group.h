@@ -25,13 +25,17 @@ struct ShardEpilogue {
   std::optional<replica::ClusterRecord> old_cluster = {};  // as known to all shards together
 };
 
-// Adds a snapshot and entries to a new group.
-using GroupFiller = std::function<Result<replica::RestoredPoint>(replica::NewCluster&)>;
+// The data of a new group.
+struct GroupSource {
+  std::string group;                                                         // that had the data, in hex
+  std::uint64_t time_ms = 0;                                                 // at which it had this state
+  std::function<Result<replica::RestoredPoint>(replica::NewCluster&)> fill;  // adds a snapshot and entries
+};
 
 // Creates the data directory of a new group's only node. `epilogue` is null for a cluster without shards, and for the
 // copy of one shard.
 [[nodiscard]] Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to,
-                                                  const GroupFiller& fill, const ShardEpilogue* epilogue = nullptr);
+                                                  const GroupSource& source, const ShardEpilogue* epilogue = nullptr);
 
 // Returns the error for a plan from a source that has only this one of several shards.
 [[nodiscard]] Error lone_shard_error(const std::string& source, store::ShardId shard);

@@ -1,0 +1,117 @@
+"""Clusters that were restored or recovered from each other, beside their sources in one archive and one backup file."""
+
+import re
+import shutil
+
+from backup.kit import tool
+from cluster import wait_for
+from disasters.archived import Archiving, WithRestores, clock_ms
+from shards.sharded import ask
+
+
+class Generations(WithRestores):
+    def setUp(self):
+        self.cluster = self.enterContext(Archiving(0))
+        self.node, = self.cluster.start_group()
+        self.archive = self.cluster.archive
+
+    def write(self, value):
+        """Returns a time at which the key has this value, and later writes have not begun."""
+        ask(self.node, "SET", "key", value)
+        moment = clock_ms(self.node) + 5
+        wait_for(lambda: clock_ms(self.node) > moment + 5, "later time")
+        return moment
+
+    def restore(self, *words):
+        """Replaces the cluster by one that is restored from `words`."""
+        self.node.stop()
+        shutil.rmtree(self.node.directory)
+        self.admin("restore", *words, "--dir", self.node.directory)
+        self.start()
+
+    def recover(self):
+        self.node.stop()
+        self.admin("recover", self.node.directory, "--yes")
+        self.start()
+
+    def start(self):
+        self.node.start()
+        self.cluster.leader([self.node])
+
+    def value_in(self, *words):
+        with self.restored(*words) as cluster:
+            return cluster.call("GET", "key").decode()
+
+    def index_of(self, value):
+        return re.search(rf"(?m)^(\d+) .* SET key {value}$", self.admin("log", self.archive))[1]
+
+
+class OneArchive(Generations):
+    def test_each_tool_chooses_the_newest_of_several_restores(self):
+        first, second = self.write("first"), self.write("second")
+        self.write("third")
+        self.restore(self.archive, "--to-time", first)
+        self.write("abandoned")
+        self.restore(self.archive, "--to-time", first)
+        self.admin("-p", self.node.port, "backup", backup := self.new_path())
+        self.restore(backup)
+        for value in ("one", "two", "newest", "mistake"):
+            self.write(value)
+        self.node.stop()
+        self.assertEqual(self.admin("verify", "--restore", self.archive).count("need --cluster"), 3)
+        self.assertEqual(tool("--check", self.archive).returncode, 0)
+        self.assertIn(b"SET key newest", tool("--dump-log", self.archive).stdout)
+        self.assertEqual(self.value_in(self.archive), "mistake")
+        self.assertEqual(self.value_in(self.archive, "--to-index", self.index_of("newest")), "newest")
+        self.assertEqual(self.value_in(self.archive, "--to-time", first), "first")
+        # At that time, the first cluster had another state than the restored ones.
+        listed = self.assert_refused("several clusters", self.archive, "--to-time", second, status=2)
+        oldest = min(re.findall(r"Cluster (\w+)\n.*until (\S+)", listed), key=lambda found: found[1])[0]
+        self.assertEqual(self.value_in(self.archive, "--to-time", second, "--cluster", oldest), "second")
+
+    def test_a_recovered_group_wins_although_the_old_one_returns(self):
+        before = self.write("before")
+        self.node.stop()
+        old = shutil.copytree(self.node.directory, self.new_path())
+        self.recover()
+        after = self.write("after")
+        self.write("newest")
+        self.node.stop()
+        shutil.rmtree(self.node.directory)
+        old.rename(self.node.directory)
+        self.start()
+        self.write("stale")
+        self.node.stop()
+        self.assertEqual([self.value_in(self.archive, *target) for target in
+                          ((), ("--to-time", before), ("--to-time", after))], ["newest", "before", "after"])
+
+    def test_an_unrelated_cluster_must_be_chosen(self):
+        self.write("first")
+        self.node.stop()
+        shutil.rmtree(self.node.directory)
+        self.start()
+        self.node.stop()
+        self.assert_refused("several clusters", self.archive, status=2)
+
+    def test_a_copy_that_runs_beside_its_source_must_be_chosen(self):
+        self.node.stop()
+        self.node.command += ["--archive-interval", "3600"]
+        self.start()
+        self.admin("-p", self.node.port, "backup", backup := self.new_path())
+        with self.restored(backup, options=("--archive-dir", self.archive)) as copy:
+            self.write("original")
+            self.node.stop()
+            copy.call("SET", "key", "copy")
+            copy.nodes[0].stop()
+        self.assert_refused("several clusters", self.archive, status=2)
+
+    def test_a_cluster_that_has_shrunk_to_one_shard(self):
+        other, = self.cluster.add_shard()
+        self.admin("-p", self.node.port, "shard", "remove", 2, "--yes")
+        other.stop()
+        self.admin("-p", self.node.port, "backup", backup := self.new_path(".backup"))
+        for replace, value in ((lambda: self.restore(backup), "restored"), (self.recover, "recovered")):
+            replace()
+            self.write(value)
+            self.node.stop()
+            self.assertEqual(self.value_in(self.archive), value)
