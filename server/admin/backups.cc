@@ -69,7 +69,8 @@ Status take_backup(const Arguments& arguments, Console& console) {
                                      arguments.number("--rate", tools::BackupOptions().rate_mb),
                                      arguments.has("--allow-stale"),
                                      console.progress_bar("Backing up"),
-                                     arguments.has("--single-shard")};
+                                     arguments.has("--single-shard"),
+                                     arguments.has("--replace")};
   options.progress(0, 0);
   const Result<tools::BackupSummary> summary = tools::back_up(node->login, options);
   if (!summary) return summary.error();

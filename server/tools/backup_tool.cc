@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 #include <unistd.h>
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -10,12 +11,14 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/format_utc.h"
 #include "base/hex.h"
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/net/entropy.h"
 #include "server/tools/backup_directory.h"
 #include "server/tools/output_file.h"
+#include "server/tools/restore/backup_source.h"
 #include "server/tools/restore/backup_stream.h"
 #include "server/tools/shard_snapshots.h"
 #include "server/tools/sync_reply.h"
@@ -70,6 +73,30 @@ Result<snapshot::FileKey> receive_snapshot(client::Client& client, std::uint64_t
   return check.key();
 }
 
+// The new files tell the cluster, because the user of a backup need not have the right to run INFO.
+Status check_may_replace(const BackupOptions& options, const std::vector<std::string>& new_files) {
+  const std::unique_ptr<FileSystem> files = posix_file_system();
+  const auto old_groups = options.replace ? std::vector<BackedUpGroup>() : groups_in_backup(*files, options.path);
+  if (old_groups.empty()) return Done{};
+  for (const std::string& file : new_files) {
+    for (const BackedUpGroup& group : groups_in_backup(*files, file)) {
+      const auto is_continued = [&group](const BackedUpGroup& old) { return group.continues(old); };
+      if (std::ranges::any_of(old_groups, is_continued)) return Done{};
+    }
+  }
+  const BackedUpGroup& old = old_groups.front();
+  return Error{
+      ErrorCode::kInvalid,
+      fmt::format("{} has the backup of another cluster ({}, {}), and was not changed. If this cluster has lost "
+                  "its data, restore that backup. Otherwise choose another name, or add --replace",
+                  options.path, old.cluster != 0 ? hex_number(old.cluster) : old.group, format_utc(old.time_ms))};
+}
+
+Status finish_backup_file(OutputFile& output, const BackupOptions& options) {
+  const Status allowed = output.temporary().empty() ? Done{} : check_may_replace(options, {output.temporary()});
+  return allowed ? output.finish() : allowed;
+}
+
 // Appends the shards' snapshots to `stream`, or writes each to its own file in `directory`. One of the two is null.
 Result<BackupManifest> receive_shards(const client::Login& login, const BackupOptions& options, OutputFile* stream,
                                       BackupDirectory* directory) {
@@ -98,10 +125,16 @@ Result<BackupManifest> receive_shards(const client::Login& login, const BackupOp
 Result<BackupSummary> write_shards(BackupDirectory& directory, const client::Login& login,
                                    const BackupOptions& options) {
   Result<BackupManifest> manifest = receive_shards(login, options, nullptr, &directory);
-  if (Status committed = manifest ? directory.commit(*manifest) : manifest.error(); !committed)
-    return committed.error();
+  if (!manifest) return manifest.error();
   std::uint64_t bytes = 0;
-  for (const BackupManifest::Shard& shard : manifest->shards) bytes += shard.bytes;
+  std::vector<std::string> new_files;
+  for (const BackupManifest::Shard& shard : manifest->shards) {
+    bytes += shard.bytes;
+    new_files.push_back(directory.new_shard_path(shard.number));
+  }
+  Status done = check_may_replace(options, new_files);
+  if (done) done = directory.commit(*manifest);
+  if (!done) return done.error();
   return BackupSummary{0, bytes, std::move(manifest->shards)};
 }
 
@@ -110,7 +143,7 @@ Result<BackupSummary> write_stream_of_shards(const client::Login& login, const B
   if (Status opened = output.open(); !opened) return opened.error();
   Result<BackupManifest> manifest = receive_shards(login, options, &output, nullptr);
   Status done = manifest ? output.write(backup_stream_end(*manifest)) : manifest.error();
-  if (done) done = output.finish();
+  if (done) done = finish_backup_file(output, options);
   if (!done) return done.error();
   return BackupSummary{0, output.size(), std::move(manifest->shards)};
 }
@@ -149,7 +182,7 @@ Result<BackupSummary> back_up_node(client::Client& client, const BackupOptions& 
   if (done) done = client.send(resp::encode_request({"SYNC"}));
   const Result<snapshot::FileKey> key =
       done ? receive_snapshot(client, options.rate_mb, output, options.progress) : done.error();
-  if (done = key ? output.finish() : key.error(); !done) return done.error();
+  if (done = key ? finish_backup_file(output, options) : key.error(); !done) return done.error();
   return BackupSummary{key->index, key->size};
 }
 
@@ -187,21 +220,23 @@ std::optional<int> run_backup_tool(std::span<const std::string> arguments) {
     return fail(
         "Usage: redraft-server --backup HOST:PORT FILE|DIR|- [--rate MEGABYTES-A-SECOND] [--user NAME] [--pass "
         "PASSWORD]\n"
-        "       [--allow-stale] [--single-shard] [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
+        "       [--allow-stale] [--single-shard] [--replace]\n"
+        "       [--tls [--cacert FILE] [--cacertdir DIR] [--cert FILE --key FILE]]");
   }
   std::string megabytes = std::to_string(BackupOptions().rate_mb);
   bool allow_stale = false;
   bool single_shard = false;
+  bool replace = false;
   const Result<client::Login> options =
       parse_tool_options(arguments.subspan(3), {{"--rate", &megabytes}},
-                         {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}});
+                         {{"--allow-stale", &allow_stale}, {"--single-shard", &single_shard}, {"--replace", &replace}});
   if (!options) return fail(options.error().message);
   const std::optional<std::uint64_t> rate = resp::parse_uint64(megabytes);
   if (!rate || *rate >> 40 != 0) {
     return fail(fmt::format("invalid --rate '{}': expected megabytes per second, or 0 for no limit", megabytes));
   }
   const Result<BackupSummary> summary =
-      back_up(*options, {*server, arguments[2], *rate, allow_stale, {}, single_shard});
+      back_up(*options, {*server, arguments[2], *rate, allow_stale, {}, single_shard, replace});
   if (!summary) return fail(summary.error().message);
   std::fprintf(stderr, "%s\n", summary->text().c_str());
   return 0;

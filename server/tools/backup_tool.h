@@ -18,6 +18,7 @@ struct BackupOptions {
   bool allow_stale = false;
   Progress progress = {};
   bool single_shard = false;  // back up only the shard of `server`
+  bool replace = false;       // replace even the backup of another cluster
 };
 
 struct BackupSummary {

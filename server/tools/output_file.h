@@ -28,6 +28,8 @@ class OutputFile {
   [[nodiscard]] Status write(std::string_view bytes);
   [[nodiscard]] Status finish();
   [[nodiscard]] std::uint64_t size() const { return size_; }
+  // Returns the file that has the bytes until `finish`. The result is empty if they are written directly.
+  [[nodiscard]] const std::string& temporary() const { return temporary_; }
 
  private:
   [[nodiscard]] bool is_open() const { return file_ != nullptr || stream_.valid(); }

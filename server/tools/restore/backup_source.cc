@@ -10,6 +10,7 @@
 #include "raft/stored.h"
 #include "server/tools/backup_manifest.h"
 #include "server/tools/restore/backup_stream.h"
+#include "server/tools/restore/lineage.h"
 #include "server/tools/restore/new_group.h"
 #include "server/tools/restore/snapshot_head.h"
 #include "snapshot/snapshot_reader.h"
@@ -217,6 +218,34 @@ Result<std::unique_ptr<RestoreSource>> open_backup(FileSystem& files, const std:
   const std::string name = (*file)->name();
   if ((*file)->has_shards()) return loaded_backup(std::make_unique<BackupOfShards>(files, std::move(*file), name));
   return loaded_backup(std::make_unique<BackupOfGroup>(files, std::move(*file), is_streamed(path)));
+}
+
+std::vector<BackedUpGroup> groups_in_backup(FileSystem& files, const std::string& path) {
+  std::vector<BackedUpGroup> groups;
+  const auto add = [&groups](const Result<std::unique_ptr<snapshot::SnapshotReader>>& reader) {
+    const Result<LoneShard> shard = reader ? describe_snapshot(**reader) : reader.error();
+    // The stale snapshot of a node that has applied nothing belongs to no group.
+    if (!shard || members_in(**reader).cluster_id().empty()) return;
+    groups.push_back(
+        {members_in(**reader).cluster_id(), replica::cluster_record(shard->state).id, shard->point.clock_ms});
+  };
+  const bool is_directory = is_backup_of_shards(files, path);
+  const auto file = is_directory ? std::unique_ptr<BackupFile>() : BackupFile::read(files, path, {});
+  if (!file) return groups;
+  FileSystem& input = is_directory ? files : **file;
+  if (!is_directory && !(*file)->has_shards()) {
+    add(snapshot::SnapshotReader::open(input, path));
+  } else if (const Result<BackupManifest> manifest = BackupManifest::read(input, path)) {
+    for (const BackupManifest::Shard& shard : manifest->shards) add(shard.open(input, path));
+  }
+  return groups;
+}
+
+bool BackedUpGroup::continues(const BackedUpGroup& earlier) const {
+  if (group == earlier.group || (cluster != 0 && cluster == earlier.cluster)) return true;
+  const Lineage lineage = Lineage::of(group);
+  return lineage.is_later_than(Lineage::of(earlier.group)) &&
+         (lineage.is_recovered() || earlier.time_ms <= lineage.since_ms);
 }
 
 }  // namespace redraft::tools

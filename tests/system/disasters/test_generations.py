@@ -1,11 +1,15 @@
 """Clusters that were restored or recovered from each other, beside their sources in one archive and one backup file."""
 
+import platform
 import re
 import shutil
+import subprocess
+import unittest
 
 from backup.kit import tool
-from cluster import wait_for
+from cluster import SERVER, wait_for
 from disasters.archived import Archiving, WithRestores, clock_ms
+from released.test_released import unpack_server
 from shards.sharded import ask
 
 
@@ -115,3 +119,75 @@ class OneArchive(Generations):
             self.write(value)
             self.node.stop()
             self.assertEqual(self.value_in(self.archive), value)
+
+
+class OneBackupFile(Generations):
+    def back_up(self, path, *words, node=None):
+        self.admin("-p", (node or self.node).port, "backup", path, *words)
+
+    def assert_kept(self, path, node):
+        def contents():
+            return {file: file.read_bytes() for file in path.parent.glob(f"{path.name}*/*" if path.is_dir() else
+                                                                         f"{path.name}*")}
+        before = contents()
+        self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1), "another cluster.*--replace")
+        self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", path).returncode, 1)
+        self.assertEqual(contents(), before)
+
+    def test_no_form_of_backup_is_replaced_by_another_cluster(self):
+        single, stream, directory = self.new_path(".one"), self.new_path(".stream"), self.new_path("-shards")
+        self.back_up(single)
+        shutil.copy(single, stream)
+        self.cluster.add_shard()
+        for path in (stream, stream, directory, directory):
+            self.back_up(path)
+        (link := self.new_path(".link")).symlink_to(single)
+        with Archiving(0) as other:
+            node, = other.start_group()
+            for path in (single, link, stream):
+                self.assert_kept(path, node)
+            other.add_shard()
+            for path in (single, stream, directory):
+                self.assert_kept(path, node)
+            self.back_up(directory, "--replace", node=node)
+            self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", single, "--replace").returncode, 0)
+        for path in (single, directory):
+            self.assert_kept(path, self.node)
+
+    @unittest.skipUnless(platform.machine() == "x86_64", "the released servers are for x86-64")
+    def test_the_backups_of_earlier_releases(self):
+        for release in ("e6c4ab9", "80f68a09"):
+            with self.subTest(release), Archiving(0) as old:
+                node, = old.start_group(server=unpack_server(release, old.directory))
+                subprocess.run([node.command[0], "--backup", f"127.0.0.1:{node.port}", path := self.new_path(".old")],
+                               check=True, capture_output=True)
+                self.assert_kept(path, self.node)
+                node.stop()
+                node.command[0] = str(SERVER)
+                node.start()
+                self.back_up(path, node=old.leader([node]))
+
+    def test_a_file_that_is_no_backup_is_replaced(self):
+        self.back_up(path := self.new_path())
+        for content in (b"", b"notes", path.read_bytes()[:-9]):
+            path.write_bytes(content)
+            self.back_up(path)
+
+    def test_a_successor_replaces_the_backups_whose_data_it_has(self):
+        older, source, newer = (self.new_path(".backup") for _ in range(3))
+        for path in (older, source, newer):
+            self.write(path.name)
+            self.back_up(path)
+        self.restore(source)
+        self.assert_kept(newer, self.node)
+        for path in (older, source):
+            self.back_up(path)
+        self.recover()
+        self.back_up(source)
+
+    def test_restored_shards_replace_their_source(self):
+        self.cluster.add_shard()
+        self.back_up(backup := self.new_path())
+        with self.restored(backup) as restored:
+            self.back_up(backup, node=restored.nodes[0])
+        self.assert_kept(backup, self.node)
