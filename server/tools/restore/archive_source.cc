@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
 #include "base/format_utc.h"
 #include "server/tools/restore/archive_check.h"
 #include "server/tools/restore/archived_cluster.h"
@@ -25,6 +26,7 @@ class ArchiveSource final : public RestoreSource {
 
   Result<RestorePlan> plan(std::uint32_t /*only*/) override {
     if (!plan_) plan_ = make_plan();
+    ensure(!*plan_ || (*plan_)->shards.size() == origins_.size(), "each shard of a plan has a folder and an index");
     return *plan_;
   }
 
@@ -86,7 +88,10 @@ class ArchiveSource final : public RestoreSource {
     };
     // The state of the last entry was still current at the requested time.
     const std::uint64_t time_ms = std::max(origin.point.clock_ms, options_.target.time_ms.value_or(0));
-    return create_group(files_, to, {origin.node->group, time_ms, fill}, epilogue);
+    Result<RestoreSummary> summary = create_group(files_, to, {origin.node->group, time_ms, fill}, epilogue);
+    ensure(!summary || summary->point.index == origin.point.index,
+           "a shard is restored to its planned entry, even if its archive has grown since");
+    return summary;
   }
 
   Result<RestorePlan> make_plan() {

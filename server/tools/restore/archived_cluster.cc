@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/check.h"
 #include "base/format_utc.h"
 #include "base/hex.h"
 #include "server/net/clock.h"
@@ -208,6 +209,9 @@ Result<ArchivedCluster> ArchivedCluster::find(FileSystem& files, const SourceOpt
   }
   cluster.id = named.begin()->first;
   cluster.shards = std::move(named.begin()->second);
+  for (const auto& [shard, archives] : cluster.shards) {
+    ensure(!archives.empty(), "a shard is known only through its archive folders");
+  }
   return cluster;
 }
 

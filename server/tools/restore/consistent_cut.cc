@@ -5,6 +5,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/check.h"
+
 namespace redraft::tools {
 namespace {
 
@@ -118,11 +120,16 @@ LogCut lower_until_consistent(const ShardTraces& traces, const std::vector<LogDe
       const std::uint64_t base = traces.at(other)->base;
       for (; !list.empty() && list.back()->needed > std::max(cut.at(other), base); list.pop_back()) {
         std::uint64_t& kept = cut.at(list.back()->shard);
-        if (kept < list.back()->index) continue;
+        if (kept < list.back()->index || list.back()->index == 0) continue;
         kept = list.back()->index - 1;
         lowered = true;
       }
     }
+  }
+  for (const LogDependency& one : dependencies) {
+    const bool has_needed = one.needed <= std::max(cut.at(one.other), traces.at(one.other)->base);
+    ensure(has_needed || cut.at(one.shard) < one.index || one.index == 0,
+           "a cut keeps an entry only together with each entry that it needs");
   }
   return cut;
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
 #include "base/format_utc.h"
 #include "server/tools/restore/shard_replay.h"
 
@@ -236,6 +237,7 @@ class InstantSearch {
   bool move_to_cut(const LogCut& start, const LogCut& cut) {
     bool moved = false;
     for (const auto& [shard, index] : cut) {
+      ensure(index <= start.at(shard), "a cut only falls, so no shard keeps an entry after the wanted time");
       if (index == start.at(shard)) continue;
       const ShardSearch& search = shards_.at(shard);
       const std::int64_t dropped_ms = search.time_at(index + 1) - offsets_.at(shard);

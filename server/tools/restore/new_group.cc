@@ -5,6 +5,7 @@
 #include <array>
 #include <string_view>
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "base/format_utc.h"
 #include "server/replica/state/entry_payload.h"
@@ -59,6 +60,12 @@ class EpilogueWriter {
 };
 
 Status add_epilogue(replica::NewCluster& group, const ShardEpilogue& epilogue, std::uint64_t clock_ms) {
+  store::SlotSet owned;
+  for (const auto& [shard, slots] : epilogue.slots) {
+    ensure(!owned.intersects(slots), "each restored slot has one owner, as the manifest or the settlement has checked");
+    owned.add(slots);
+  }
+  ensure(epilogue.cluster != 0 && !epilogue.slots.empty(), "restored shards have a cluster id by which they meet");
   EpilogueWriter writer(group, {epilogue.level, clock_ms, epilogue.cluster});
   for (const replica::ShardStep& unlock : epilogue.unlocks) {
     const std::string encoded = store::encode(unlock);
@@ -89,10 +96,13 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
   if (!group) return group.error();
   const Result<replica::RestoredPoint> point = source.fill(**group);
   if (!point) return point.error();
+  ensure(point->index == (*group)->last_index(), "the new log ends at the entry that the restore reports");
+  ensure(epilogue == nullptr || !to.marks, "a group joins a new cluster or is reattached to its old one, never both");
   Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
   if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);
   const Result<std::string> id = added ? (*group)->finish() : added.error();
   if (!id) return id.error();
+  ensure(*id != source.group, "a restored group has a new id, so the nodes of its source refuse it");
   return RestoreSummary{
       *id, *point,
       fmt::format("Restored {} as the only node of the new cluster {}, at Raft index {}, {}{}", to.directory, *id,

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "base/format_utc.h"
 
@@ -23,8 +24,10 @@ class Settler {
     if (done) done = check_slots();
     if (done) done = check_absent_shards();
     if (!done) return done.error();
+    ensure(settlement_.shards.contains(cluster_.home), "a restored cluster has its home shard, which orders changes");
     const std::uint64_t id = new_cluster_id();
     for (auto& [shard, epilogue] : settlement_.shards) {
+      ensure(!cluster_.left.contains(shard), "a shard that had left the cluster is not restored");
       epilogue.cluster = id;
       epilogue.slots = slots_;
       epilogue.level = instant_.shards.at(shard).level;
