@@ -3,42 +3,36 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <sstream>
+#include <set>
 
-#include "server/admin/cluster.h"
+#include "server/admin/full_group.h"
 #include "server/admin/handlers.h"
-#include "server/admin/node_group.h"
+#include "server/admin/named_nodes.h"
+#include "server/http/shards.h"
 
 namespace redraft::admin {
 namespace {
 
-using NodeAddresses = std::vector<replica::MemberAddress>;
+using NodeAddresses = std::set<std::string>;  // for clients
 
 // Adds the nodes of all shards that the group knows. Fails unless it has a leader that has applied its log.
 Status add_known_nodes(NodeGroup& group, NodeAddresses& known) {
-  const Status asked = group.refresh();
-  const Result<Cluster> cluster = asked ? Cluster::open(group.endpoint()) : asked.error();
+  const Result<Cluster> cluster = group.open();
   if (!cluster) return cluster.error();
   const http::Info& view = cluster->view();
   const double applied = view.number("raft_applied_index");
   if (cluster->leader() == nullptr || applied < view.number("raft_commit_index") || applied == 0) {
     return refusal(fmt::format("The group {} has no leader, so it cannot tell which shards exist", group.name()));
   }
-  if (view.text("cluster_enabled") != "1") return Done{};
-  Result<Client> client = Client::open(cluster->endpoint());
-  const Result<resp::Reply> nodes = client ? client->call({"CLUSTER", "NODES"}) : client.error();
-  if (!nodes) return nodes.error();
-  std::istringstream lines(nodes->text);
-  for (std::string name, address, rest; lines >> name >> address && std::getline(lines, rest);) {
-    if (const auto node = replica::parse_member_address(address.substr(0, address.find(',')))) known.push_back(*node);
-  }
+  for (const Node& node : cluster->nodes()) known.insert(node.member.address);
+  for (const http::Shard& shard : http::shards_of(view)) known.insert(shard.addresses.begin(), shard.addresses.end());
   return Done{};
 }
 
 // Returns the nodes of the running clusters among `groups`. One group of a cluster is enough to know them.
 Result<NodeAddresses> nodes_of_running_clusters(std::vector<NodeGroup>& groups, Console& console) {
   NodeAddresses known;
-  const Status asked = poll_until_done(groups.front().patience(), console, [&]() -> Result<std::string> {
+  const Status asked = wait_with_notes(groups.front().patience(), console, [&](client::Wait&) -> Status {
     std::string error;
     bool answered = false;
     for (NodeGroup& group : groups) {
@@ -47,17 +41,19 @@ Result<NodeAddresses> nodes_of_running_clusters(std::vector<NodeGroup>& groups, 
       answered = answered || added.ok();
       if (!added) error = added.error().message;
     }
-    return answered ? std::string() : error;
+    return answered || error.empty() ? Status(Done{}) : client::not_yet(error);
   });
   if (!asked) return asked.error();
   return known;
 }
 
+// The known addresses have the TLS ports if the tool uses TLS.
 bool is_at_known_address(const NodeGroup& group, const NodeAddresses& known) {
-  const auto same = [](const replica::MemberAddress& a, const replica::MemberAddress& b) {
-    return a.host == b.host && a.peer_port == b.peer_port;
-  };
-  return std::ranges::find_first_of(group.members(), known, same) != group.members().end();
+  const std::string& asked_port = group.founder().endpoint().address.port;
+  return std::ranges::any_of(group.members(), [&](const replica::MemberAddress& member) {
+    return known.contains(fmt::format("{}:{}", member.host, member.port)) ||
+           known.contains(fmt::format("{}:{}", member.host, asked_port));
+  });
 }
 
 // Returns why a waiting group must not become an empty one, or an empty string.
@@ -78,13 +74,12 @@ std::string reason_to_keep_waiting(const NodeGroup& group, const std::vector<Nod
 }
 
 Status wait_until_shard_has_joined(NodeGroup& group, Console& console) {
-  return poll_until_done(group.patience(), console, [&]() -> Result<std::string> {
-    const Status asked = group.refresh();
-    const Result<Cluster> cluster = asked ? Cluster::open(group.endpoint()) : asked.error();
-    if (!cluster) return cluster.error().message;
-    if (cluster->view().text("raft_shard_state") != "joining") return std::string();
-    return fmt::format("The group {} has not joined the cluster of its meet directive. Its server log says why",
-                       group.name());
+  return wait_with_notes(group.patience(), console, [&](client::Wait&) -> Status {
+    const Result<Cluster> cluster = group.open();
+    if (!cluster) return cluster.error();
+    if (cluster->view().text("raft_shard_state") != "joining") return Done{};
+    return client::not_yet(fmt::format(
+        "The group {} has not joined the cluster of its meet directive. Its server log says why", group.name()));
   });
 }
 
@@ -92,7 +87,8 @@ Status wait_until_shard_has_joined(NodeGroup& group, Console& console) {
 
 Status bootstrap_groups(const Arguments& arguments, Console& console) {
   const bool new_shards_only = arguments.has("--new-shards");
-  Result<std::vector<NodeGroup>> groups = NodeGroup::find_all(arguments, console);
+  const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
+  Result<std::vector<NodeGroup>> groups = named ? named->groups({}, console) : named.error();
   if (!groups) return groups.error();
   const bool any_waits = std::ranges::any_of(*groups, &NodeGroup::is_waiting);
   const Result<NodeAddresses> known = any_waits ? nodes_of_running_clusters(*groups, console) : NodeAddresses();
@@ -119,7 +115,7 @@ Status bootstrap_groups(const Arguments& arguments, Console& console) {
     if (Status asked = group->bootstrap(console); !asked) return asked;
   }
   for (NodeGroup* group : awaited) {
-    Status complete = group->wait_until_full(console);
+    Status complete = wait_until_full(*group, console);
     if (complete) complete = wait_until_shard_has_joined(*group, console);
     if (!complete) return complete;
   }

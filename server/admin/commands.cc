@@ -15,6 +15,7 @@ constexpr Parameter kArchivedCluster{"--cluster", "ID", "The cluster to choose i
 constexpr Parameter kOutput{"FILE", {}, "The file to write, or - for standard output.", kRequired};
 constexpr Parameter kAllowStale{"--allow-stale", {}, "Accept data that the node cannot confirm to be up to date."};
 constexpr Parameter kSingleShard{"--single-shard", {}, "With several shards, take only the shard of this node."};
+constexpr Parameter kVoters{"--voters", "N", "Accept groups of N voters, although the source had more.", kNumber};
 constexpr Parameter kRestoredUser{"--restored-user", "NAME", "The ACL user for --restored-pass."};
 constexpr Parameter kRestoredPassword{
     "--restored-pass", "PASSWORD",
@@ -63,7 +64,10 @@ std::span<const Command> all_commands() {
        "Make new groups that wait with 'bootstrap no' an empty cluster",
        "Leaves groups that have a cluster as they are, and waits until all groups are complete. Refuses a group at the "
        "address of a lost shard, and one that a restore has not finished.",
-       {{"--nodes", "LIST", "HOST:PORT of a node of each group, separated by commas. The default is the node of -h."},
+       {{"--nodes", "LIST",
+         "HOST:PORT of each node of a group, separated by commas. Repeat it for each group. Alone, it may name one "
+         "node of each initial-cluster. The default is the node of -h."},
+        {"--voters", "N", "The size of each group, if one --nodes names nodes without initial-cluster.", kNumber},
         {"--new-shards",
          {},
          "Bootstrap only groups that a running cluster among --nodes does not know, and let all others wait."}},
@@ -165,7 +169,10 @@ std::span<const Command> all_commands() {
        "continue after an interruption. -h and -p name a node of another shard.",
        {{"SHARD", {}, "The lost shard's number.", kRequired},
         {"SOURCE", {}, "A backup, - for a backup on standard input, or directories with archives.", kOneOrMore},
-        {"--nodes", "LIST", "HOST:PORT of a node of the group that waits with empty directories and 'bootstrap no'."},
+        {"--nodes", "LIST",
+         "HOST:PORT of each node that waits with an empty directory and 'bootstrap no', separated by commas. One node "
+         "stands for its initial-cluster."},
+        kVoters,
         kRestoredUser,
         kRestoredPassword,
         {"--dir", "DIR", "Instead of --nodes: the data directory to create for the shard's first node."},
@@ -193,7 +200,10 @@ std::span<const Command> all_commands() {
        "until the cluster is healthy. That needs space for the data in TMPDIR. Run the command again to continue after "
        "an interruption. With --dir, creates the data directory of the new cluster's first node.",
        {{"SOURCE", {}, "A backup, - for a backup on standard input, or the archives of all shards.", kOneOrMore},
-        {"--nodes", "LIST", "HOST:PORT of a node of each group, separated by commas, in the order of the shards."},
+        {"--nodes", "LIST",
+         "HOST:PORT of each node of a group, separated by commas. Repeat it for each shard, in their order. Alone, it "
+         "may name one node of each initial-cluster."},
+        kVoters,
         kRestoredUser,
         kRestoredPassword,
         {"--dir", "DIR", "The data directory to create."},

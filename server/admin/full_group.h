@@ -1,23 +1,27 @@
 #pragma once
 
+#include <chrono>
 #include <cstddef>
-#include <string>
-#include <vector>
+#include <functional>
 
-#include "server/admin/cluster.h"
+#include "server/admin/node_group.h"
+#include "server/client/wait.h"
 
 namespace redraft::admin {
 
-// Returns `login` with the client address of `member`, which is host:port or host:port@peer-port, and without the check
-// of the cluster's identity.
-[[nodiscard]] Endpoint endpoint_of_member(const Endpoint& login, const std::string& member);
+// Runs a client::Wait. If it takes long, shows the reason that `attempt` gives. A node that loads makes progress.
+[[nodiscard]] Status wait_with_notes(std::chrono::seconds timeout, Console& console,
+                                     const std::function<Status(client::Wait&)>& attempt);
 
-// Waits until the recovered or restored group of `node` is reattached and healthy, and has `voters` voters. Nodes at
-// the addresses `members` that wait to join are invited. The timeout limits the time without progress.
-[[nodiscard]] Status wait_for_full_group(const Endpoint& node, std::size_t voters,
-                                         const std::vector<std::string>& members, Console& console);
+// A copy of a shard has the users of its backup until it is reattached, and then those of the cluster.
+enum class Logins : std::uint8_t { kFinal, kMayChange };
 
-// Prints the status of the whole cluster, and fails unless it becomes healthy within a few seconds.
-[[nodiscard]] Status finish_healthy(const Endpoint& node, Console& console);
+// Waits until a bootstrapped, restored or recovered group has a leader and all of its voters, and as a shard is
+// reattached. Invites the missing members. The timeout limits the time without progress.
+[[nodiscard]] Status wait_until_full(NodeGroup& group, Console& console, Logins logins = Logins::kFinal);
+
+// Waits until the whole cluster of `group` is healthy and has at least `shards` shards, and prints its status. With
+// 0 shards the other groups were running before, and the wait is short.
+[[nodiscard]] Status wait_until_healthy(NodeGroup& group, std::size_t shards, Console& console);
 
 }  // namespace redraft::admin

@@ -3,20 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <span>
-#include <sstream>
 #include <utility>
 
 #include "base/crc32c.h"
 #include "base/file_system.h"
-#include "base/hex.h"
-#include "resp/number.h"
-#include "server/admin/status.h"
-#include "server/client/wait.h"
+#include "server/admin/full_group.h"
 #include "server/http/units.h"
-#include "server/net/clock.h"
-#include "server/net/entropy.h"
 
 namespace redraft::admin {
 namespace {
@@ -24,48 +17,6 @@ namespace {
 constexpr std::size_t kRestorePiece_bytes = std::size_t{512} << 10;  // below the lowest proto-max-bulk-len
 constexpr std::size_t kRestorePiecesInFlight = 8;
 constexpr std::uint64_t kSlowestRestore_bytes_per_s = 1'000'000;
-
-// Runs CLUSTER BOOTSTRAP STATUS. A node of an earlier release lacks the command, and never waits.
-Result<resp::Reply> ask_bootstrap_status(Client& client) {
-  Result<resp::Reply> reply = client.call({"CLUSTER", "BOOTSTRAP", "STATUS"});
-  if (!client::failed_with(reply, ErrorCode::kUnknownCommand)) return reply;
-  reply = client.call({"INFO", "raft"});
-  if (!reply) return reply;
-  if (http::Info(reply->text).text("raft_role").empty()) return refusal("the server is not a redraft node");
-  reply->text = "state:member\r\nobstacle:it runs an earlier release\r\n";
-  return reply;
-}
-
-// Returns the logins that a node may accept in the course of a restore.
-std::vector<client::Login> logins_to_try(const Arguments& arguments, const client::Login& given) {
-  std::vector<client::Login> logins(2, given);
-  const char* const password = std::getenv("REDRAFT_RESTORED_AUTH");
-  logins[1].user = arguments.text("--restored-user");
-  logins[1].password = arguments.text("--restored-pass", password == nullptr ? "" : password);
-  std::erase_if(logins, [](const client::Login& login) { return login.password.empty(); });
-  client::Login& anonymous = logins.emplace_back(given);
-  anonymous.user.clear();
-  anonymous.password.clear();
-  return logins;
-}
-
-Result<std::vector<Endpoint>> endpoints_in_nodes(const Arguments& arguments, Console& console) {
-  const Result<Endpoint> common = endpoint_of_node(arguments);
-  if (!common) return common.error();
-  if (!arguments.has("--nodes")) return std::vector{*common};
-  std::vector<Endpoint> endpoints;
-  std::istringstream list(arguments.text("--nodes") + ",");
-  for (std::string text; std::getline(list, text, ',');) {
-    const auto address = replica::parse_member_address(text.substr(0, text.find('@')) + "@1");
-    if (!address || address->host.empty() || address->port == 0) {
-      return console.usage_error(fmt::format("'{}' in --nodes is not HOST:PORT", text));
-    }
-    std::string host = address->host;
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    endpoints.emplace_back(*common).address = {host, std::to_string(address->port)};
-  }
-  return endpoints;
-}
 
 struct FileToSend {
   std::string name;  // relative to the data directory
@@ -118,115 +69,61 @@ Status send_data_file(FileSystem& files, const std::string& directory, const Fil
 
 }  // namespace
 
-Status poll_until_done(std::chrono::seconds timeout, Console& console,
-                       const std::function<Result<std::string>()>& awaited) {
-  using std::chrono::steady_clock;
-  const auto deadline = steady_clock::now() + timeout;
-  auto next_note = steady_clock::now() + std::chrono::seconds(2);
-  for (std::string noted;;) {
-    const Result<std::string> result = awaited();
-    if (!result && !client::may_retry(result.error())) return result.error();
-    const std::string& reason = result ? *result : result.error().message;
-    if (reason.empty()) return Done{};
-    if (steady_clock::now() >= deadline) {
-      return refusal(fmt::format("Timed out after {} s. {}", timeout.count(), reason));
-    }
-    if (reason != noted && steady_clock::now() >= next_note) {
-      console.note("Waiting. " + (noted = reason));
-      next_note = steady_clock::now() + std::chrono::seconds(5);
-    }
-    if (Status paused = client::pause_briefly(); !paused) return paused;
+Error does_not_wait(std::string_view nodes, std::string_view reason) {
+  return refusal(fmt::format(
+      "The group {} does not wait for a cluster: {}. To replace its data, stop all of its nodes, move their "
+      "data directories aside, and start them with 'bootstrap no'",
+      nodes, reason));
+}
+
+// The addresses have only one of each node's ports. If the founder is asked at another, such as its tls-port, the other
+// machines are assumed to have that port too.
+NodeGroup::NodeGroup(const WaitingNode& founder, std::vector<replica::MemberAddress> members)
+    : nodes_{founder}, members_(std::move(members)), voters_(members_.size()) {
+  const std::string& asked_port = founder.endpoint().address.port;
+  const bool uses_listed_port = asked_port.empty() || asked_port == std::to_string(members_.front().port);
+  for (const replica::MemberAddress& member : std::span(members_).subspan(1)) {
+    const bool is_own_machine = member.host == members_.front().host;
+    nodes_.push_back(
+        founder.at({member.host, uses_listed_port || is_own_machine ? std::to_string(member.port) : asked_port}));
   }
 }
 
-RestoreRecord RestoreRecord::begin(std::string fingerprint) {
-  return {
-      .id = hex_number(net::random_seed()), .source = std::move(fingerprint), .began_ms = net::read_clocks().wall_ms};
+NodeGroup NodeGroup::of_initial_cluster(const WaitingNode& founder, bool has_cluster) {
+  std::vector<replica::MemberAddress> members;
+  for (const auto& [id, address] : founder.initial_members()) {
+    members.insert(id == founder.id() ? members.begin() : members.end(), address);
+  }
+  NodeGroup group(founder, std::move(members));
+  group.follows_initial_cluster_ = true;
+  group.has_cluster_ = has_cluster;
+  return group;
 }
 
-std::string RestoreRecord::text() const {
-  return fmt::format("id={},source={},began_ms={},shard={},groups={},index={},time_ms={},bytes={}", id, source,
-                     began_ms, shard, groups, index, time_ms, bytes);
+NodeGroup NodeGroup::of_named(std::vector<WaitingNode> nodes) {
+  std::vector<replica::MemberAddress> members;
+  members.reserve(nodes.size());
+  for (const WaitingNode& node : nodes) members.push_back(node.address());
+  NodeGroup group(nodes.front(), std::move(members));
+  group.nodes_ = std::move(nodes);
+  return group;
 }
 
-NodeGroup::NodeGroup(Endpoint endpoint, std::vector<client::Login> logins)
-    : endpoint_(std::move(endpoint)), logins_(std::move(logins)) {}
-
-Result<std::vector<NodeGroup>> NodeGroup::find_all(const Arguments& arguments, Console& console) {
-  const Result<std::vector<Endpoint>> named = endpoints_in_nodes(arguments, console);
-  if (!named) return named.error();
-  std::vector<NodeGroup> groups;
-  for (const Endpoint& endpoint : *named) {
-    std::optional<NodeGroup> group;
-    const Status found = poll_until_done(endpoint.change_timeout, console, [&]() -> Result<std::string> {
-      group = NodeGroup(endpoint, logins_to_try(arguments, endpoint.login));
-      Status asked = group->refresh();
-      if (asked) asked = group->move_to_founder(*named);
-      if (!asked) return asked.error();
-      return group->status_.text("state") == "restarting" ? group->name() + " is restarting" : "";
-    });
-    if (!found) return found.error();
-    const auto same = std::ranges::find(groups, group->members_, &NodeGroup::members_);
-    if (same == groups.end()) {
-      groups.push_back(std::move(*group));
-    } else {
-      same->has_cluster_ = same->has_cluster_ || group->has_cluster_;
-    }
+NodeGroup NodeGroup::of_survivor(const WaitingNode& survivor, const std::vector<std::string>& addresses,
+                                 std::size_t voters) {
+  std::vector<replica::MemberAddress> members{survivor.address()};
+  for (const std::string& text : addresses) {
+    const std::optional<replica::MemberAddress> address = replica::parse_member_address(text);
+    if (address && std::ranges::count(members, *address) == 0) members.push_back(*address);
   }
-  return groups;
+  NodeGroup group(survivor, std::move(members));
+  group.voters_ = voters;
+  return group;
 }
 
-// Learns the members from the node that the operator has named. initial-cluster has only one of the founder's ports,
-// and maybe not an address that is reachable from here, so the founder is also looked for among the other named nodes
-// and at the port of this one.
-Status NodeGroup::move_to_founder(const std::vector<Endpoint>& named) {
-  std::vector<std::pair<std::uint64_t, replica::MemberAddress>> listed;
-  for (const http::Info::Field& field : status_.fields()) {
-    const auto id = field.name.starts_with("member") ? resp::parse_uint64(field.name.substr(6)) : std::nullopt;
-    if (const auto address = replica::parse_member_address(field.value); id && address)
-      listed.emplace_back(*id, *address);
-  }
-  if (listed.empty()) {
-    const auto port = static_cast<std::uint16_t>(http::to_number(endpoint_.address.port));
-    replica::MemberAddress own =
-        replica::parse_member_address(status_.text("address")).value_or(replica::MemberAddress{"", port, 0});
-    const bool is_guess = own.host.empty() || replica::is_loopback_host(own.host);
-    if (is_guess && port != 0 && (own.host.empty() || !replica::is_loopback_host(endpoint_.address.host))) {
-      own.host = endpoint_.address.host;
-    }
-    listed.emplace_back(founder_id(), own);
-  }
-  std::ranges::sort(listed, {}, [](const auto& one) { return one.first; });
-  for (const auto& [id, address] : listed) members_.push_back(address);
-  if (listed.front().first == founder_id()) return Done{};
-  const replica::MemberAddress& founder = members_.front();
-  std::vector<client::ServerAddress> candidates{{founder.host, std::to_string(founder.port)}};
-  const auto self = std::ranges::find(listed, founder_id(), [](const auto& one) { return one.first; });
-  if (self != listed.end() && std::to_string(self->second.port) != endpoint_.address.port) {
-    candidates.insert(candidates.begin(), {founder.host, endpoint_.address.port});
-  }
-  for (const Endpoint& other : named) {
-    candidates.insert(other.address.host == founder.host ? candidates.begin() : candidates.end(), other.address);
-  }
-  const std::string field = fmt::format("member{}", listed.front().first);
-  std::optional<Error> loading;
-  for (const client::ServerAddress& address : candidates) {
-    NodeGroup other = *this;
-    other.endpoint_.address = address;
-    const Status asked = other.refresh();
-    if (asked && other.founder_id() == listed.front().first && other.status_.text(field) == status_.text(field)) {
-      *this = std::move(other);
-      return Done{};
-    }
-    if (client::failed_with(asked, ErrorCode::kLoading)) loading = asked.error();
-  }
-  // Only the founder has the record of a restore, so it is awaited while it loads or the members are still joining it.
-  if (loading) return *loading;
-  if (status_.text("state") == "member") return Done{};  // the founder may have been removed long ago
-  return Error{ErrorCode::kUnreachable,
-               fmt::format("Cannot query node {} of initial-cluster at {}:{}. Start it, or name it in "
-                           "--nodes by the address and port at which this machine reaches it",
-                           listed.front().first, founder.host, founder.port)};
+bool NodeGroup::is_waiting() const {
+  if (follows_initial_cluster_) return !has_cluster_ && founder().is_waiting();
+  return std::ranges::all_of(nodes_, [](const WaitingNode& node) { return node.is_waiting() || node.is_joining(); });
 }
 
 std::string NodeGroup::name() const {
@@ -236,111 +133,55 @@ std::string NodeGroup::name() const {
   return fmt::format("{}", fmt::join(addresses, ","));
 }
 
-std::optional<RestoreRecord> NodeGroup::restore() const {
-  using enum RestoreRecord::Stage;
-  for (const auto& [label, stage] :
-       {std::pair("finished", kFinished), std::pair("installed", kInstalled), std::pair("verified", kVerified)}) {
-    const http::Info::Field* const field = status_.find(label);
-    if (field == nullptr || (stage == kVerified) != (status_.text("state") == "waiting")) continue;
-    const auto number = [field](std::string_view part) { return resp::parse_uint64(field->part(part)).value_or(0); };
-    return RestoreRecord{std::string(field->part("id")),
-                         std::string(field->part("source")),
-                         number("began_ms"),
-                         number("shard"),
-                         number("groups"),
-                         number("index"),
-                         number("time_ms"),
-                         number("bytes"),
-                         stage};
-  }
-  return std::nullopt;
-}
-
 std::chrono::seconds NodeGroup::patience() const {
   const std::optional<RestoreRecord> record = restore();
-  return endpoint_.change_timeout + std::chrono::seconds(record ? record->bytes / kSlowestRestore_bytes_per_s : 0);
+  return founder().endpoint().change_timeout +
+         std::chrono::seconds(record ? record->bytes / kSlowestRestore_bytes_per_s : 0);
 }
 
-Error NodeGroup::failure(std::string_view action, const Error& error) const {
-  return {error.code, fmt::format("Cannot {} {}: {}", action, endpoint_.address.text(), error.message)};
-}
-
-// The first command precedes AUTH, because it keeps the connection at this node even with `redirect-mode proxy`.
-Result<Client> NodeGroup::connect() {
-  Endpoint anonymous = endpoint_;
-  anonymous.login.password.clear();
-  Result<Client> client = Client::open(anonymous);
-  if (!client) return failure("query", client.error());
-  const Result<resp::Reply> without_login = ask_bootstrap_status(*client);
-  if (!without_login && without_login.error().code != ErrorCode::kDenied)
-    return failure("query", without_login.error());
-  std::optional<Error> refused;
-  for (auto login = logins_.begin(); login != logins_.end(); ++login) {
-    Result<resp::Reply> reply = without_login;
-    if (!login->password.empty()) {
-      reply = login->user.empty() ? client->call({"AUTH", login->password})
-                                  : client->call({"AUTH", login->user, login->password});
-      if (reply) reply = ask_bootstrap_status(*client);
-    }
-    if (!reply && reply.error().code != ErrorCode::kDenied) return failure("query", reply.error());
-    if (!reply) {
-      if (!refused) refused = reply.error();
-      continue;
-    }
-    std::rotate(logins_.begin(), login, login + 1);
-    endpoint_.login = logins_.front();
-    status_ = http::Info(reply->text);
-    has_cluster_ = has_cluster_ || status_.text("state") == "member" || status_.text("state") == "joining";
-    return client;
-  }
-  return refusal(
-      fmt::format("Cannot log in at {} ({}). Check --user and --pass. A node that runs on restored data has the users "
-                  "and passwords "
-                  "of the backup: to continue that restore, add --restored-pass, and --restored-user if necessary",
-                  endpoint_.address.text(), refused ? refused->message : "no login"));
-}
-
-Status NodeGroup::refresh() {
-  const Result<Client> client = connect();
-  return client ? Status(Done{}) : client.error();
-}
-
-Status NodeGroup::ask(const Request& request) {
-  Result<Client> client = connect();
-  if (!client) return client.error();
-  client->set_timeout(std::max(endpoint_.change_timeout, endpoint_.query_timeout));
-  const Result<resp::Reply> reply = client->call(request);
-  return reply ? Status(Done{})
-               : failure(fmt::format("run {} at", fmt::join(request.begin(), request.begin() + 3, " ")), reply.error());
-}
-
+// With initial-cluster, the founder speaks for all members.
 Status NodeGroup::check_is_waiting(Console& console) {
-  return poll_until_done(endpoint_.change_timeout, console, [&]() -> Result<std::string> {
-    if (const Status asked = refresh(); !asked) return asked.error();
-    const std::string obstacle(status_.text("obstacle"));
-    if (is_waiting()) return obstacle.empty() ? "" : fmt::format("The group {} is incomplete: {}", name(), obstacle);
-    return refusal(fmt::format(
-        "The group {} does not wait for a cluster: {}. To replace its data, stop all of its nodes, move their data "
-        "directories aside, and start them with 'bootstrap no'",
-        name(), has_cluster_ ? "it has one" : obstacle));
+  return wait_with_notes(founder().endpoint().change_timeout, console, [&](client::Wait&) -> Status {
+    for (WaitingNode& node : std::span(nodes_).first(follows_initial_cluster_ ? 1 : nodes_.size())) {
+      if (Status asked = node.refresh(); !asked) return asked;
+      const std::string_view peer = node.status().text("peer_with_cluster");
+      if (!follows_initial_cluster_ && !node.is_member() && !peer.empty()) return does_not_wait(name(), peer);
+      if (node.is_member() || (follows_initial_cluster_ && (has_cluster_ || node.is_joining()))) {
+        return does_not_wait(name(), "it has one");
+      }
+      if (!node.is_waiting() && !node.is_joining()) return does_not_wait(name(), node.status().text("obstacle"));
+    }
+    const std::string_view obstacle = founder().status().text("obstacle");
+    if (!follows_initial_cluster_ || obstacle.empty()) return Done{};
+    return client::not_yet(fmt::format(
+        "The group {} is incomplete: {}. If initial-cluster is out of date, name all nodes of the group in --nodes",
+        name(), obstacle));
   });
 }
 
+// Named nodes stop following their directives, which could lead them into another group. A restart undoes that.
+Status NodeGroup::prepare(Console& console) {
+  Status done = check_is_waiting(console);
+  if (follows_initial_cluster_) return done;
+  if (done && !founder().status().text("obstacle").empty()) done = founder().run({"FOUND"});
+  for (WaitingNode& node : std::span(nodes_).subspan(1)) {
+    if (done) done = node.run({"JOIN"});
+  }
+  return done;
+}
+
 Status NodeGroup::bootstrap(Console& console) {
-  const Status waits = check_is_waiting(console);
-  return waits ? ask({"CLUSTER", "BOOTSTRAP", "EMPTY"}) : waits;
+  const Status prepared = prepare(console);
+  return prepared ? founder().run({"EMPTY"}) : prepared;
 }
 
 // The founder checks its own disk. A member that cannot be asked from here shows a full disk only when it joins.
-Status NodeGroup::check_space_of_members(std::uint64_t bytes) const {
-  const bool uses_listed_port = endpoint_.address.port == std::to_string(members_.front().port);
-  for (const replica::MemberAddress& member : std::span(members_).subspan(1)) {
-    NodeGroup other = *this;
-    other.endpoint_.address = {member.host, uses_listed_port ? std::to_string(member.port) : endpoint_.address.port};
-    const double free_bytes = other.refresh() ? other.status_.number("free_bytes") : 0;
+Status NodeGroup::check_space_of_members(std::uint64_t bytes) {
+  for (WaitingNode& node : std::span(nodes_).subspan(1)) {
+    const double free_bytes = node.refresh() ? node.status().number("free_bytes") : 0;
     if (free_bytes == 0 || free_bytes >= static_cast<double>(bytes)) continue;
     return refusal(fmt::format("The disk of {} is too full: the data needs {}, and {} are free",
-                               other.endpoint_.address.text(), http::size_text(static_cast<double>(bytes)),
+                               node.endpoint().address.text(), http::size_text(static_cast<double>(bytes)),
                                http::size_text(free_bytes)));
   }
   return Done{};
@@ -350,17 +191,18 @@ Status NodeGroup::send(const std::string& directory, RestoreRecord record, Conso
   const std::unique_ptr<FileSystem> files = posix_file_system();
   const Result<std::vector<FileToSend>> wanted = list_data_files(*files, directory);
   if (!wanted) return wanted.error();
+  record.voters = voters_;
   record.bytes = 0;
   for (const FileToSend& file : *wanted) record.bytes += file.bytes;
-  if (Status waits = check_is_waiting(console); !waits) return waits;
   if (Status fits = check_space_of_members(record.bytes); !fits) return fits;
-  Result<Client> client = connect();
+  if (Status prepared = prepare(console); !prepared) return prepared;
+  Result<Client> client = founder().connect();
   if (!client) return client.error();
-  const std::string label =
-      fmt::format("Sending {} to {}", http::size_text(static_cast<double>(record.bytes)), endpoint_.address.text());
-  console.note(label);
+  const Endpoint& endpoint = founder().endpoint();
+  console.note(
+      fmt::format("Sending {} to {}", http::size_text(static_cast<double>(record.bytes)), endpoint.address.text()));
   const tools::Progress progress = console.progress_bar("Sending");
-  client->set_timeout(std::max(endpoint_.change_timeout, endpoint_.query_timeout));
+  client->set_timeout(std::max(endpoint.change_timeout, endpoint.query_timeout));
   const auto call = [&](const std::string& step, const std::string& argument) {
     const Result<resp::Reply> reply = client->call({"CLUSTER", "BOOTSTRAP", step, argument});
     return reply ? Status(Done{}) : reply.error();
@@ -373,37 +215,35 @@ Status NodeGroup::send(const std::string& directory, RestoreRecord record, Conso
                           [&](std::uint64_t size) { progress(sent += size, record.bytes); });
   }
   // The node reads all files again before it answers.
-  client->set_timeout(std::max(endpoint_.change_timeout, endpoint_.query_timeout) +
+  client->set_timeout(std::max(endpoint.change_timeout, endpoint.query_timeout) +
                       std::chrono::seconds(record.bytes / kSlowestRestore_bytes_per_s));
   if (done) done = call("VERIFY", record.text());
-  if (!done) return failure("send the data to", done.error());
+  if (!done) return founder().failure("send the data to", done.error());
   sent_ = record.text();
   return Done{};
 }
 
 Status NodeGroup::install(Console& console) {
-  if (sent_.empty() && restore()) sent_ = restore()->text();
-  const Status waits = check_is_waiting(console);
-  return waits ? ask({"CLUSTER", "BOOTSTRAP", "INSTALL", sent_}) : waits;
+  if (sent_.empty()) sent_ = founder().status().text("verified");
+  const Status prepared = prepare(console);
+  return prepared ? founder().run({"INSTALL", sent_}) : prepared;
 }
 
-Status NodeGroup::wait_until_full(Console& console) {
-  return poll_until_done(patience(), console, [&]() -> Result<std::string> {
-    if (const Status asked = refresh(); !asked) return asked.error();
-    const Result<Cluster> cluster = Cluster::open(endpoint_);
-    if (!cluster) return cluster.error().message;
-    const auto votes = [](const Node& node) { return node.member.votes && node.member.up; };
-    const auto voters = static_cast<std::size_t>(std::ranges::count_if(cluster->nodes(), votes));
-    if (cluster->leader() == nullptr) return fmt::format("The group {} has no leader yet", name());
-    if (voters >= members_.size()) return std::string();
-    std::string reason = fmt::format("The group {} has {} of {} voters.", name(), voters, members_.size());
-    for (const http::Problem& problem : Health::of(*cluster).problems) reason += " " + problem.what;
-    return reason;
-  });
+Result<Cluster> NodeGroup::open() {
+  const Status asked = founder().refresh();
+  return asked ? Cluster::open(founder().endpoint()) : asked.error();
 }
 
-Status NodeGroup::finish() {
-  return ask({"CLUSTER", "BOOTSTRAP", "FINISH"});
+// CLUSTER MEET would make a node with a cluster another shard, so it is sent only for one that is seen to be joining.
+void NodeGroup::invite(const Cluster& group) {
+  for (std::size_t i = 1; i < nodes_.size() && !follows_initial_cluster_; ++i) {
+    WaitingNode& node = nodes_[i];
+    if (!node.refresh() || !(node.is_joining() || (node.is_waiting() && node.run({"JOIN"})))) continue;
+    const auto& [host, port, peer_port] = members_[i];
+    if (Result<Client> leader = Client::open(group.endpoint())) {
+      static_cast<void>(leader->call({"CLUSTER", "MEET", host, std::to_string(port), std::to_string(peer_port)}));
+    }
+  }
 }
 
 }  // namespace redraft::admin

@@ -79,7 +79,10 @@ Status restart_survivor(const Survivor& survivor, const std::string& action) {
 // Makes the other survivors of the former group new members, and waits for the rest.
 Status complete_recovery(const Survivor& kept, bool is_confirmed, Console& console) {
   for (const std::string& member : kept.former->addresses) {
-    const Result<Survivor> other = ask_survivor(endpoint_of_member(kept.endpoint, member));
+    Endpoint endpoint = kept.endpoint;
+    if (const auto address = client::ServerAddress::parse(member.substr(0, member.find('@'))))
+      endpoint.address = *address;
+    const Result<Survivor> other = ask_survivor(endpoint);
     if (!other || other->group != kept.former->id) continue;
     const std::string step =
         fmt::format("The node at {} moves its data aside, and joins as a new member.", other->endpoint.address.text());
@@ -91,8 +94,12 @@ Status complete_recovery(const Survivor& kept, bool is_confirmed, Console& conso
     if (Status discarded = restart_survivor(*other, "DISCARD"); !discarded) return discarded;
   }
   console.json().name("survivor").text(kept.endpoint.address.text());
-  const Status full = wait_for_full_group(kept.endpoint, kept.former->voters, kept.former->addresses, console);
-  return full ? finish_healthy(kept.endpoint, console) : full;
+  WaitingNode survivor(kept.endpoint, {});
+  if (Status asked = survivor.refresh(); !asked) return asked;
+  NodeGroup group = NodeGroup::of_survivor(survivor, kept.former->addresses, kept.former->voters);
+  const Status full = wait_until_full(group, console);
+  if (!full) return refusal(full.error().message + "\nRun this command again to keep waiting");
+  return wait_until_healthy(group, 0, console);
 }
 
 // Returns the member that an earlier run of this command has recovered, in this group or from it.

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/format_utc.h"
+#include "server/admin/full_group.h"
+#include "server/admin/named_nodes.h"
 #include "server/admin/restore_source.h"
-#include "server/admin/status.h"
 #include "server/http/units.h"
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
@@ -34,23 +36,28 @@ Error source_error(const Error& error, Console& console) {
   return {error.code, "Restore failed, and nothing was changed: " + error.message};
 }
 
+Result<NamedNodes::Sizes> sizes_in_source(RestoreSource& source, Console& console) {
+  const Result<tools::RestoreSource*> data = source.read();
+  const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
+  if (!plan) return source_error(plan.error(), console);
+  NamedNodes::Sizes sizes;
+  for (const tools::RestorePlan::Shard& shard : plan->shards) sizes.push_back((*data)->voters(shard.number));
+  return sizes;
+}
+
 Result<std::vector<PreparedShard>> prepare_shards(RestoreSource& source, const std::vector<NodeGroup>& groups,
                                                   const std::string& scratch, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
   if (!plan) return source_error(plan.error(), console);
+  ensure(plan->shards.size() == groups.size(), "the waiting nodes were divided into one group for each shard");
   for (const std::string& line : plan->lines) console.print(line);
-  if (plan->shards.size() != groups.size()) {
-    return refusal(fmt::format("Nothing was changed. The source has {}, but --nodes names {}: name one group for each",
-                               http::count_text(static_cast<double>(plan->shards.size()), "shard", "shards"),
-                               http::count_text(static_cast<double>(groups.size()), "group", "groups")));
-  }
   RestoreRecord record = RestoreRecord::begin(source.fingerprint());
   record.groups = groups.size();
   std::vector<PreparedShard> prepared;
   for (const tools::RestorePlan::Shard& shard : plan->shards) {
     const tools::RestoreDestination to{fmt::format("{}/shard-{}", scratch, shard.number),
-                                       raft::NodeId{groups[prepared.size()].founder_id()}};
+                                       raft::NodeId{groups[prepared.size()].founder().id()}};
     const Result<tools::RestoreSummary> summary = (*data)->restore(shard.number, to);
     if (!summary) return source_error(summary.error(), console);
     for (const std::string& warning : summary->point.warnings) {
@@ -157,8 +164,7 @@ Status resume_restore(const std::vector<NodeGroup>& groups, const NodeGroup& beg
 Status meet_first_shard(NodeGroup& group, const NodeGroup& first, Console& console) {
   const replica::MemberAddress& address = first.members().front();
   const Request meet{"CLUSTER", "MEET", address.host, std::to_string(address.port), std::to_string(address.peer_port)};
-  const Status asked = group.refresh();
-  Result<Cluster> cluster = asked ? Cluster::open(group.endpoint()) : asked.error();
+  Result<Cluster> cluster = group.open();
   console.note(fmt::format("Connecting the group {} to the other shards", group.name()));
   const Result<resp::Reply> reply = cluster ? cluster->call(meet) : cluster.error();
   return reply ? Status(Done{}) : refusal(fmt::format("CLUSTER MEET at {}: {}", group.name(), reply.error().message));
@@ -168,12 +174,12 @@ Status meet_first_shard(NodeGroup& group, const NodeGroup& first, Console& conso
 Status complete_restore(std::vector<NodeGroup>& groups, Console& console) {
   Status done = Done{};
   for (NodeGroup& group : groups) {
-    if (done && group.is_waiting()) done = group.install(console);
+    if (done && !group.founder().is_member()) done = group.install(console);
   }
   for (NodeGroup& group : groups) {
     if (!done) break;
     console.note(fmt::format("Loading and replicating the data in the group {}", group.name()));
-    done = group.wait_until_full(console);
+    done = wait_until_full(group, console);
   }
   for (std::size_t i = 1; done && i < groups.size(); ++i) done = meet_first_shard(groups[i], groups.front(), console);
   if (done) done = wait_until_healthy(groups.front(), groups.size(), console);
@@ -185,40 +191,32 @@ Status complete_restore(std::vector<NodeGroup>& groups, Console& console) {
 
 }  // namespace
 
-Status wait_until_healthy(NodeGroup& group, std::size_t shards, Console& console) {
-  std::string status;
-  Status healthy = poll_until_done(group.endpoint().change_timeout, console, [&]() -> Result<std::string> {
-    if (const Status asked = group.refresh(); !asked) return asked.error();
-    const Result<std::vector<Shard>> found = open_shards(group.endpoint());
-    if (!found) return found.error().message;
-    const Health health = Health::of(*found);
-    status = status_text(*found, health);
-    if (found->size() < shards) return fmt::format("Only {} of {} shards are connected", found->size(), shards);
-    if (health.state == Health::State::kHealthy) return std::string();
-    return "The data is restored, but the cluster is not healthy" +
-           (health.problems.empty() ? "" : ": " + health.problems.front().what);
-  });
-  if (!status.empty()) console.print(status);
-  return healthy;
-}
-
 Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& options, Console& console) {
   for (const std::string_view offline : {"--dir", "--shard", "--node-id"}) {
     if (arguments.has(offline)) return console.usage_error(fmt::format("--nodes and {} exclude each other", offline));
   }
   const Result<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::create();
   if (!scratch) return scratch.error();
-  Result<std::vector<NodeGroup>> groups = NodeGroup::find_all(arguments, console);
-  if (!groups) return groups.error();
-  const auto begun =
-      std::ranges::find_if(*groups, [](const NodeGroup& group) { return !group.is_waiting() && group.restore(); });
-  for (NodeGroup& group : *groups) {
-    const Status waits = begun == groups->end() ? group.check_is_waiting(console) : Done{};
-    if (!waits) return refusal("Nothing was changed. " + waits.error().message);
-  }
+  const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
+  if (!named) return named.error();
+  Result<NamedNodes::Sizes> sizes = named->sizes_of_begun_restore();
+  if (!sizes) return sizes.error();
   if (Status possible = console.check_can_confirm(); !possible && arguments.text("SOURCE") == "-") return possible;
   Result<RestoreSource> source = RestoreSource::open(options, **scratch, console);
   if (!source) return source_error(source.error(), console);
+  if (!named->any_has_data()) sizes = sizes_in_source(*source, console);
+  Result<std::vector<NodeGroup>> groups = sizes ? named->groups(*sizes, console) : sizes.error();
+  if (!groups) return groups.error();
+  const auto begun = std::ranges::find_if(
+      *groups, [](const NodeGroup& group) { return group.founder().is_member() && group.restore(); });
+  // A group that has data is refused before the wait for the missing members of another.
+  for (const bool is_waiting : {false, true}) {
+    for (NodeGroup& group : *groups) {
+      const bool is_due = begun == groups->end() && group.is_waiting() == is_waiting;
+      const Status waits = is_due ? group.check_is_waiting(console) : Done{};
+      if (!waits) return refusal("Nothing was changed. " + waits.error().message);
+    }
+  }
   Status done = begun == groups->end() ? begin_restore(*source, *groups, **scratch, console)
                                        : resume_restore(*groups, *begun, source->fingerprint(), console);
   if (!done) return done;

@@ -11,7 +11,7 @@
 #include "server/admin/backups.h"
 #include "server/admin/full_group.h"
 #include "server/admin/handlers.h"
-#include "server/admin/node_group.h"
+#include "server/admin/named_nodes.h"
 #include "server/admin/restore_source.h"
 #include "server/admin/shards.h"
 #include "server/commands/feature_level.h"
@@ -189,7 +189,7 @@ Status send_copy(RemainingShards& cluster, RestoreSource& source, NodeGroup& gro
   if (const Status waits = group.check_is_waiting(console); !waits) {
     return refusal("Nothing was changed. " + waits.error().message);
   }
-  const tools::RestoreDestination to{scratch.path() + "/shard", raft::NodeId{group.founder_id()}};
+  const tools::RestoreDestination to{scratch.path() + "/shard", raft::NodeId{group.founder().id()}};
   const Result<replica::RestoredPoint> point = make_copy(cluster, source, to, group.name(), console);
   if (!point) return point.error();
   RestoreRecord record = RestoreRecord::begin(fingerprint);
@@ -203,7 +203,15 @@ Status send_copy(RemainingShards& cluster, RestoreSource& source, NodeGroup& gro
 
 Status restore_onto_nodes(RemainingShards& cluster, RestoreSource& source, const Arguments& arguments,
                           const ScratchDirectory& scratch, Console& console) {
-  Result<std::vector<NodeGroup>> groups = NodeGroup::find_all(arguments, console);
+  const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
+  Result<NamedNodes::Sizes> sizes = named ? named->sizes_of_begun_restore() : named.error();
+  if (!sizes) return sizes.error();
+  if (!named->any_has_data()) {
+    const Result<tools::RestoreSource*> data = source.read();
+    if (!data) return unreadable_source(data.error(), console);
+    sizes = NamedNodes::Sizes{(*data)->voters(cluster.lost)};
+  }
+  Result<std::vector<NodeGroup>> groups = named->groups(*sizes, console);
   if (!groups) return groups.error();
   if (groups->size() != 1) return refusal("Nothing was changed. --nodes must name the nodes of one group");
   NodeGroup& group = groups->front();
@@ -215,17 +223,9 @@ Status restore_onto_nodes(RemainingShards& cluster, RestoreSource& source, const
   } else if (Status sent = send_copy(cluster, source, group, scratch, fingerprint, console); !sent) {
     return sent;
   }
-  // The copy has the users of the backup until it is reattached, and then those of the cluster.
-  const Result<Endpoint> common = endpoint_of_node(arguments);
-  if (!common) return common.error();
-  Endpoint founder = *common;
-  founder.login.stays_at_node = true;
-  founder.address = group.endpoint().address;
-  founder.change_timeout = group.patience();
-  std::vector<std::string> members;
-  for (const replica::MemberAddress& member : group.members()) members.push_back(replica::to_text(member));
-  Status done = wait_for_full_group(founder, members.size(), members, console);
-  if (done) done = finish_healthy(founder, console);
+  Status done = wait_until_full(group, console, Logins::kMayChange);
+  if (!done) return refusal(done.error().message + "\nRun the command again to keep waiting");
+  done = wait_until_healthy(group, 0, console);
   return done ? group.finish() : done;  // until then, the command can be repeated
 }
 

@@ -31,6 +31,7 @@ void BootstrapCommands::run(Session& session, std::span<const std::string_view> 
   };
   resp::Writer& reply = session.writer();
   if (is("status")) return reply.verbatim("txt", status());
+  if (is("found") || is("join")) return take_role(is("found"), reply);
   Result<Step> step = is("empty") ? Step{} : is("finish") ? Step{.kind = Step::Kind::kFinish} : parse_step(arguments);
   if (!step) return reply.error(step.error().message);
   const Step::Kind kind = step->kind;
@@ -53,6 +54,22 @@ void BootstrapCommands::run(Session& session, std::span<const std::string_view> 
   if (kind == Step::Kind::kInstall) member_.hold(true);
   session.hold(Hold::kBlocked);
   submit(session.id(), std::move(*step));
+}
+
+void BootstrapCommands::take_role(bool is_founder, resp::Writer& reply) {
+  const bool is_joining = node_.self().node == 0;
+  const bool waits =
+      is_joining ? !is_founder || *node_.settings().find("bootstrap") == "no" : node_.peers().bootstrap().waits();
+  if (node_.phase() != Phase::kServing || member_.is_held() || node_.cluster() != ClusterId{} || !waits) {
+    return reply.error("ERR This node has a cluster, is starting or stopping, or was not started with 'bootstrap no'");
+  }
+  if (is_founder) {
+    member_.wait_as_founder();
+  } else {
+    member_.wait_for_invitation();
+    submit(kNoSession, {});  // an earlier restore may have chosen this node as its founder
+  }
+  reply.ok();
 }
 
 Result<BootstrapCommands::Step> BootstrapCommands::parse_step(std::span<const std::string_view> arguments) const {
@@ -119,7 +136,8 @@ std::string BootstrapCommands::status() const {
                : node_.peers().bootstrap().waits()                   ? "waiting"
                                                                      : "bootstrapping");
   add("obstacle", obstacle());
-  add("node_id", std::to_string(values.initial_cluster.empty() ? node_.self().node : values.node_id));
+  add("node_id", std::to_string(member_.founder_id()));
+  add("peer_with_cluster", node_.peers().bootstrap().peer_with_cluster());
   add("free_bytes", std::to_string(node_.host().process().disk_free_bytes));
   add("address", to_text(node_.peers().own_address()));
   for (const InitialMember& member : values.initial_cluster) {

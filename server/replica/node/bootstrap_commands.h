@@ -14,8 +14,8 @@ class ClusterMember;
 class Node;
 
 // Runs CLUSTER BOOTSTRAP, by which redraft-admin gives a waiting group its cluster: an empty one, or one from restored
-// data. Only the member that would bootstrap the group by itself accepts either, and only while it sees that no other
-// member has a cluster (docs/internals/decisions/0028-restore-over-the-network.md).
+// data. Only the member that would bootstrap the group by itself, or that the tool has chosen, accepts either, and only
+// while it sees that no other member has a cluster (docs/internals/decisions/0028-restore-over-the-network.md).
 class BootstrapCommands {
  public:
   BootstrapCommands(Node& node, ClusterMember& member) : node_(node), member_(member) {}
@@ -29,6 +29,7 @@ class BootstrapCommands {
  private:
   using Step = IncomingDirectory::Step;
 
+  void take_role(bool is_founder, resp::Writer& reply);
   [[nodiscard]] std::string status() const;
   [[nodiscard]] std::string obstacle() const;
   [[nodiscard]] Result<Step> parse_step(std::span<const std::string_view> arguments) const;

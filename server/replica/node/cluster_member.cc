@@ -79,7 +79,7 @@ void ClusterMember::cluster_id_saved() {
 bool ClusterMember::bootstrap_was_interrupted(bool alone) const {
   const std::vector<InitialMember>& members = settings_.values().initial_cluster;
   const bool bootstraps =
-      std::ranges::all_of(members, [&](const InitialMember& member) { return member.node >= self_.node; });
+      alone || std::ranges::all_of(members, [&](const InitialMember& member) { return member.node >= self_.node; });
   const raft::Restored& found = group_.replicated_log().restored();
   const raft::NodeId voted_for = found.hard_state.voted_for;
   const bool empty = found.may_vote && found.entries.empty() && found.snapshot.index.value == 0 &&
@@ -135,6 +135,18 @@ void ClusterMember::bootstrap_now(Time now) {
   if (const auto cluster = peers_.bootstrap().try_create(now)) cluster_agreed(cluster->id, cluster->configuration);
 }
 
+std::uint64_t ClusterMember::founder_id() const {
+  const std::uint64_t configured = settings_.values().node_id;
+  return configured != 0 ? configured : std::max<std::uint64_t>(self_.node, 1);
+}
+
+void ClusterMember::wait_as_founder() {
+  membership_.joined();
+  identity_.node_id = self_.node = founder_id();
+  peers_.set_members({});
+  peers_.set_identity(identity_);
+}
+
 void ClusterMember::bootstrap_alone(Time now) {
   const ClusterId cluster = new_group_id(host_, now.wall_ms, own_address().peer_port);
   raft::Member self;
@@ -153,6 +165,8 @@ void ClusterMember::cluster_agreed(const ClusterId& cluster, const raft::Configu
   DiskRequest request;
   request.bootstrap = cluster;
   request.bootstraps_alone = configuration.members().size() == 1;
+  // The directory of a node that was started with `join` has no node id yet.
+  if (!settings_.values().join.empty()) request.assigned_node = self_.node;
   host_.submit(std::move(request));
 }
 
@@ -273,7 +287,12 @@ void ClusterMember::must_join(const std::string& sentence) {
   for (const InitialMember& member : settings_.values().initial_cluster) {
     if (member.node != settings_.values().node_id) contacts.push_back({member.host, member.port, member.peer_port});
   }
-  identity_.claimed_node = std::exchange(self_.node, 0);
+  join_under_new_id(std::move(contacts));
+}
+
+void ClusterMember::join_under_new_id(std::vector<MemberAddress> contacts) {
+  membership_.joined();  // forgets the earlier contacts
+  if (self_.node != 0) identity_.claimed_node = std::exchange(self_.node, 0);
   identity_.node_id = 0;
   peers_.set_members({});
   peers_.set_identity(identity_);

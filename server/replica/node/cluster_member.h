@@ -42,6 +42,12 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
   void bootstrap_again_if_lost();
   // Ends the wait that `bootstrap no` causes, and bootstraps an empty cluster. Bootstrap::obstacle must be empty.
   void bootstrap_now(Time now);
+  // The following two make a node without a cluster ignore initial-cluster and `join` until it restarts. It then waits
+  // as the only initial member, or for CLUSTER MEET from a member.
+  void wait_as_founder();
+  void wait_for_invitation() { join_under_new_id({}); }
+  // Returns the id that this node has if it bootstraps a cluster.
+  [[nodiscard]] std::uint64_t founder_id() const;
   // A node that is held neither bootstraps nor joins a cluster, because its data directory is about to be replaced.
   void hold(bool held) { held_ = held; }
   [[nodiscard]] bool is_held() const { return held_; }
@@ -75,6 +81,7 @@ class ClusterMember final : public Membership::Node, public GroupChange::Node {
   void begin_raft();
   void form_cluster(Time now);
   void bootstrap_alone(Time now);
+  void join_under_new_id(std::vector<MemberAddress> contacts);
   [[nodiscard]] bool bootstrap_was_interrupted(bool alone) const;
   void link_to_initial_members();
   [[nodiscard]] bool own_host_is_guessed() const;

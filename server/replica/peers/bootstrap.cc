@@ -21,11 +21,16 @@ bool Bootstrap::waits() const {
   return identity_.cluster_id == ClusterId{} && identity_.node_id != 0 && !is_permitted();
 }
 
-std::string Bootstrap::obstacle() const {
+std::string Bootstrap::peer_with_cluster() const {
   for (const auto& [id, link] : table_.links) {
     if (!link.proven || link.between_shards || link.peer.node.value == 0 || link.peer.cluster_id.empty()) continue;
     return fmt::format("node {} at {} is a member of a cluster", link.peer.node.value, link.peer.address);
   }
+  return {};
+}
+
+std::string Bootstrap::obstacle() const {
+  if (std::string peer = peer_with_cluster(); !peer.empty()) return peer;
   const std::string awaited = missing();
   return awaited.empty() ? awaited : "it waits for " + awaited;
 }

@@ -55,6 +55,8 @@ class Bootstrap {
   // Returns an empty string if this node is the one to bootstrap the cluster, and is connected to all other initial
   // members, none of which has a cluster. Otherwise returns the reason.
   [[nodiscard]] std::string obstacle() const;
+  // Names a connected peer that has a cluster, in a sentence. The result is empty if there is none.
+  [[nodiscard]] std::string peer_with_cluster() const;
   // Returns a cluster with a new random id if this node can bootstrap one now.
   [[nodiscard]] std::optional<NewCluster> try_create(Time now);
   // Rebuilds the first Raft configuration, if this node bootstrapped the cluster and no member has ever had an entry.

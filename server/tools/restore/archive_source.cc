@@ -60,6 +60,11 @@ class ArchiveSource final : public RestoreSource {
   }
 
   std::uint32_t lone_shard() override { return cluster_.lone_shard(); }
+  std::size_t voters(std::uint32_t shard) override {
+    if (origins_.contains(shard)) return origins_.at(shard).node->voters;
+    const Result<const ArchivedNode*> node = cluster_.folder_for(files_, shard, options_.target);
+    return node ? (*node)->voters : 0;
+  }
   std::string identity() override { return cluster_.id; }
 
   Result<CheckReport> check() override { return check_archives(files_, cluster_); }

@@ -25,6 +25,7 @@ constexpr std::uint64_t kEndOfArchive = std::numeric_limits<std::uint64_t>::max(
 struct MapFollower {
   std::unique_ptr<store::Store> head = std::make_unique<store::Store>(store::Options{});
   std::string group = {};
+  std::size_t voters = 0;
   std::uint64_t since_index = 0;
   std::uint64_t since_ms = 0;
   std::uint64_t former_cluster = 0;
@@ -34,7 +35,9 @@ struct MapFollower {
 
   void note_configuration(std::string_view bytes) {
     const Result<raft::Configuration> configuration = raft::decode_configuration(bytes);
-    if (configuration && !configuration->cluster_id().empty()) group = configuration->cluster_id();
+    if (!configuration || configuration->cluster_id().empty()) return;
+    group = configuration->cluster_id();
+    voters = count_voters(*configuration);
   }
 
   Status load(FileSystem& files, const std::string& path) {
@@ -174,6 +177,7 @@ Result<ArchivedNode> ArchivedNode::survey(FileSystem& files, const std::string& 
   if (const Status followed = map.follow(files, node, base, kEndOfArchive); !followed) return followed.error();
   const store::ShardState& state = map.head->shards();
   node.group = map.group;
+  node.voters = map.voters;
   node.place = map.place();
   node.term_base = replica::term_base(state);
   node.several = state.several;

@@ -28,6 +28,7 @@ struct ArchivedNode {
   std::uint64_t interval_ms = 0;
   replica::Timeline timeline;
   std::string group;  // in hex
+  std::size_t voters = 0;
   Place place;
   std::uint64_t term_base = 0;  // higher for each reattachment of the shard
   bool several = false;         // the cluster has other shards

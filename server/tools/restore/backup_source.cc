@@ -88,6 +88,7 @@ class BackupOfGroup final : public RestoreSource {
   }
 
   std::uint32_t lone_shard() override { return several_ ? shard_ : 0; }
+  std::size_t voters(std::uint32_t /*shard*/) override { return count_voters(members_in(*reader_)); }
   std::string identity() override { return to_hex(reader_->key().digest); }
 
   Result<CheckReport> check() override {
@@ -166,6 +167,10 @@ class BackupOfShards final : public RestoreSource {
   }
 
   std::uint32_t lone_shard() override { return 0; }
+  std::size_t voters(std::uint32_t shard) override {
+    const auto reader = open_shard(shard);
+    return reader ? count_voters(members_in(**reader)) : 0;
+  }
   std::string identity() override { return manifest_.text(); }
 
   Result<CheckReport> check() override {

@@ -1,5 +1,6 @@
 #include "server/tools/restore/snapshot_head.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,10 @@ Result<std::unique_ptr<store::Store>> read_snapshot_head(snapshot::SnapshotReade
   store::Restorer restorer;
   if (const Status added = restorer.add(records); !added) return added.error();
   return restorer.finish();
+}
+
+std::size_t count_voters(const raft::Configuration& members) {
+  return static_cast<std::size_t>(std::ranges::count_if(members.members(), &raft::Member::voter));
 }
 
 }  // namespace redraft::tools

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "base/result.h"
+#include "raft/configuration.h"
 #include "server/store/store.h"
 #include "snapshot/snapshot_reader.h"
 
@@ -10,5 +11,7 @@ namespace redraft::tools {
 
 // Returns a store with everything in the snapshot but its keys. Only the first chunks are read.
 [[nodiscard]] Result<std::unique_ptr<store::Store>> read_snapshot_head(snapshot::SnapshotReader& reader);
+
+[[nodiscard]] std::size_t count_voters(const raft::Configuration& members);
 
 }  // namespace redraft::tools

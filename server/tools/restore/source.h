@@ -91,6 +91,9 @@ class RestoreSource {
   // Returns the shard's number if the source has only one of several shards, and otherwise 0.
   [[nodiscard]] virtual std::uint32_t lone_shard() = 0;
 
+  // Returns how many voters a shard of the plan, or one that is restored alone, had. The result is 0 if that is
+  // unknown.
+  [[nodiscard]] virtual std::size_t voters(std::uint32_t shard) = 0;
   // Returns a text that tells this backup from all others, or the id of the archived cluster.
   [[nodiscard]] virtual std::string identity() = 0;
   // Reads all data, and reports what can be restored.

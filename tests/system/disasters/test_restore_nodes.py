@@ -192,3 +192,78 @@ class Shards(unittest.TestCase):
             lose_disks([second])
             self.assertIn("shard restore", admin.ask("restore", backup, *nodes, "--yes", status=1)["error"])
             self.assertEqual(ask(second, "CLUSTER", "BOOTSTRAP", "STATUS").split()[0], b"state:waiting")
+
+
+class NamedGroups(unittest.TestCase):
+    """The directives of these nodes do not tell their groups."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Waiting())
+        self.backup = self.cluster.directory / "backup"
+
+    def nodes(self, count, *options):
+        return [self.cluster.group(1, *options)[0] for _ in range(count)]
+
+    def voters(self, node):
+        return [member["voter"] for member in admin.ask("status", at=node)["nodes"]].count(True)
+
+    def test_refusals_and_smaller_groups(self):
+        nodes = self.nodes(3)
+        admin.ask("bootstrap", "--nodes", addresses(*nodes), "--voters", 3)
+        self.assertEqual(self.voters(nodes[2]), 3)
+        write_keys(self.cluster, "saved")
+        admin.ask("backup", self.backup, at=nodes[0])
+        lose_disks(nodes)
+        other, = self.nodes(1, "--bootstrap", "yes")
+        self.cluster.leader([other])
+
+        def restore(*words, status):
+            return admin.ask("restore", self.backup, "--yes", *words, status=status).get("error")
+        for words, reason in (((addresses(*nodes[:2]),), "only 2 of the 3 voters"),
+                              ((addresses(nodes[0], nodes[0], nodes[1]),), "only 2 of the 3 voters"),
+                              ((addresses(*nodes), "--voters", 5), "only 3 of the 5 voters"),
+                              ((addresses(*nodes[:2], other),), "does not wait"),
+                              ((addresses(nodes[0]), "--nodes", addresses(nodes[1])), "names 2 groups")):
+            self.assertRegex(restore("--nodes", *words, status=1), f"^Nothing was changed.*{reason}")
+        self.assertIn("two groups", admin.ask("bootstrap", "--nodes", addresses(*nodes[:2]), "--nodes",
+                                              addresses(*nodes[1:]), status=1)["error"])
+        self.assertEqual({info(node)["raft_role"] for node in nodes}, {"waiting"})
+        for step in ("FOUND", "JOIN"):
+            self.assertIn("has a cluster", call(other, "CLUSTER", "BOOTSTRAP", step))
+        restore("--nodes", addresses(nodes[1]), "--voters", 1, status=0)
+        self.assertEqual((self.voters(nodes[1]), ask(nodes[1], "GET", KEYS[0])), (1, b"saved"))
+
+    def test_a_cluster_that_has_shrunk_below_its_initial_cluster(self):
+        *nodes, removed = self.cluster.group(3)
+        admin.ask("bootstrap", at=removed)
+        admin.ask("member", "remove", 3, "--yes", at=nodes[0])
+        removed.kill()
+        admin.ask("backup", self.backup, at=nodes[0])
+        lose_disks(nodes)
+        admin.ask("restore", self.backup, "--nodes", addresses(*nodes), "--yes")
+        self.assertEqual(self.voters(nodes[1]), 2)
+
+    def test_the_tool_and_the_nodes_are_killed_at_each_step(self):
+        first, second = self.nodes(2, *NO_SLOTS), self.nodes(2, *NO_SLOTS, "--join", "wait")
+        admin.ask("bootstrap", "--nodes", addresses(*first), "--nodes", addresses(*second))
+        ask(first[0], "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        admin.ask("shard", "add", addresses(second[0]), "--yes", at=first[0])
+        write_keys(self.cluster, "saved")
+        admin.ask("backup", self.backup, at=first[0])
+        lose_disks(self.cluster.nodes)
+        tripwire = Tripwire(second[0])
+        self.addCleanup(tripwire.close)
+        restore = ("restore", self.backup, "--nodes", addresses(*first, tripwire, second[1]), "--yes")
+        for word in (b"FOUND", b"VERIFY", b"INSTALL", b"INFO", b"FINISH"):
+            tripped = threading.Event()
+            tripwire.word, tripwire.trip = word, lambda: (tripped.set(), tool.wait())
+            with subprocess.Popen(admin.command(restore, None), stdout=subprocess.PIPE,
+                                  stderr=subprocess.STDOUT) as tool:
+                wait_for(lambda: tripped.is_set() or tool.poll() is not None, word.decode(), 120)
+                tool.kill()
+                self.assertTrue(tripped.is_set(), tool.communicate(timeout=20 * SLOWDOWN)[0].decode())
+            for node in (first[1], *second):
+                node.kill()
+                node.start()
+        admin.ask(*restore)
+        self.assertEqual((self.voters(second[1]), values(self.cluster)), (4, {b"saved"}))

@@ -7,6 +7,8 @@ fi
 echo "Restoring $SOURCE"
 # shellcheck disable=SC2086  # the options are several words
 set -- "$SOURCE" --yes --timeout 3600 ${TO_TIME:+--to-time "$TO_TIME"} $OPTIONS
+# The value `replicas` decides the size of the groups, whatever the source had. Release 0.4.0 does not compare them.
+if redraft-admin restore --help | grep -q -e --voters; then set -- "$@" --voters "$REPLICAS"; fi
 
 # An empty node that met a member before the last volume was lost keeps trying to join. After a restart it waits.
 prepare() (
