@@ -42,7 +42,7 @@ class TotalLoss(WithRestores):
             clock.set(shift)
         cluster = self.cluster = stack.enter_context(
             Archiving(3, environments=[clock.environment for clock in clocks], **options))
-        cluster.call("MSET", *(word for key in FILLERS for word in (key, key)))
+        wait_for(lambda: cluster.call("MSET", *(word for key in FILLERS for word in (key, key))) == b"OK", "fillers")
         self.workloads = [Bank(cluster, rng.random(), 0.001), Bank(cluster, rng.random(), 0.001),
                           Copier(cluster, 0, 0.001)]
         for workload in self.workloads:
