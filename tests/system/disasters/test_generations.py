@@ -9,6 +9,7 @@ import unittest
 from backup.kit import tool
 from cluster import SERVER, wait_for
 from disasters.archived import Archiving, WithRestores, clock_ms
+from disasters.waiting_groups import WAIT, addresses
 from released.test_released import unpack_server
 from shards.sharded import ask
 
@@ -119,6 +120,8 @@ class OneArchive(Generations):
             self.write(value)
             self.node.stop()
             self.assertEqual(self.value_in(self.archive), value)
+        node, = self.cluster.start_group(1, *WAIT, wait=False)
+        self.admin("restore", backup, "--nodes", addresses(node), "--yes", "--timeout", 20)
 
 
 class OneBackupFile(Generations):
