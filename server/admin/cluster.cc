@@ -192,18 +192,19 @@ Result<resp::Reply> Cluster::call(const Request& request) {
   return called ? std::move(*reply) : called.error();
 }
 
-Result<http::Info> Cluster::info() {
-  const Result<resp::Reply> reply = call({"INFO"});
+Result<http::Info> Cluster::info(const std::string& section) {
+  const Result<resp::Reply> reply = call(section.empty() ? Request{"INFO"} : Request{"INFO", section});
   if (!reply) return reply.error();
   http::Info info(reply->text);
-  if (info.text("raft_role") == "leader") return info;
+  if (!section.empty() || info.text("raft_role") == "leader") return info;
   if (const Status surveyed = survey(); !surveyed) return surveyed.error();
   return view_;
 }
 
-Status Cluster::wait_until(std::string_view what, const std::function<bool(const http::Info&)>& condition) {
+Status Cluster::wait_until(std::string_view what, const std::function<bool(const http::Info&)>& condition,
+                           const std::string& section) {
   return client::Wait(first_.change_timeout).until([&]() -> Status {
-    const Result<http::Info> current = info();
+    const Result<http::Info> current = info(section);
     if (!current) return current.error();
     if (condition(*current)) return Done{};
     return client::not_yet(fmt::format("Timed out after {} s waiting until {}", first_.change_timeout.count(), what));

@@ -71,10 +71,12 @@ class Cluster {
   // Sends a request to the node of `endpoint`. After a lost connection or a leader change, sends it again until the
   // timeout, so running it twice must do no harm. May call `survey`.
   [[nodiscard]] Result<resp::Reply> call(const Request& request);
-  // Returns the leader's current INFO, or another node's while no leader answers. May call `survey`.
-  [[nodiscard]] Result<http::Info> info();
+  // Returns the leader's current INFO, or another node's while no leader answers. May call `survey`. A single section
+  // comes from the node of `endpoint`, whether it leads or not.
+  [[nodiscard]] Result<http::Info> info(const std::string& section = {});
   // Polls `info` until the condition holds. `what` completes the error "Timed out waiting until".
-  [[nodiscard]] Status wait_until(std::string_view what, const std::function<bool(const http::Info&)>& condition);
+  [[nodiscard]] Status wait_until(std::string_view what, const std::function<bool(const http::Info&)>& condition,
+                                  const std::string& section = {});
 
  private:
   explicit Cluster(const Endpoint& first) : first_(first), endpoint_(first) {}

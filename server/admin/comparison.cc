@@ -51,7 +51,8 @@ std::vector<Request> reads_of(const std::string& key, std::string_view type, con
 
 // Versions of Redis write the same score with different digits, and those before 7.0 have no PEXPIRETIME.
 bool agree(const Request& read, resp::Reply original, const resp::Reply& copy) {
-  if (read.front() == "PEXPIRETIME" && original.text.starts_with("ERR unknown command")) return true;
+  if (read.front() == "PEXPIRETIME" && client::failed_with(client::checked(original), ErrorCode::kUnknownCommand))
+    return true;
   if (read.front() == "ZRANGE" && original.elements.size() == copy.elements.size()) {
     for (std::size_t i = 1; i < original.elements.size(); i += 2) {
       const bool is_same = resp::parse_double(original.elements[i].text) == resp::parse_double(copy.elements[i].text);
@@ -106,7 +107,7 @@ Result<http::Info> Comparison::compare_counts() {
 Status Comparison::compare_functions() {
   const Request list{"FUNCTION", "LIST", "WITHCODE"};
   const Result<resp::Reply> original = source_.call(list);
-  if (!original && original.error().message.starts_with("ERR unknown command")) return Done{};
+  if (client::failed_with(original, ErrorCode::kUnknownCommand)) return Done{};
   const Result<resp::Reply> copied = original ? copy_.call(list) : original.error();
   if (!copied) return copied.error();
   if (library_codes(*original) == library_codes(*copied)) return Done{};

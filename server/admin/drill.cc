@@ -82,15 +82,14 @@ class DrillNode {
 
   // Waits until a linearizable read succeeds, which means that the whole log is replayed.
   Status wait_until_loaded() {
-    for (;;) {
+    return client::Wait(client::Wait::kForever).until([this]() -> Status {
       if (waitpid(pid_, nullptr, WNOHANG) != 0) {
         pid_ = 0;
         const Result<std::string> log = replica::read_text_file(directory_ + "/log");
         return refusal("The restored node ended. Its server log:\n" + (log ? *log : log.error().message));
       }
-      if (get("/readyz/read")) return Done{};
-      if (Status paused = client::pause_briefly(); !paused) return paused;
-    }
+      return get("/readyz/read") ? Status(Done{}) : client::not_yet("The restored node is loading its data");
+    });
   }
 
   // Returns the response if its status is 200.

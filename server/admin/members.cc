@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "server/admin/handlers.h"
 #include "server/admin/newcomer.h"
@@ -199,8 +200,9 @@ Status change_members(Change change, const Arguments& arguments, Console& consol
 // Waits until enough of the other voters have applied everything that is committed now.
 Status wait_for_quorum_without(Cluster& cluster, const std::string& id) {
   const double committed = cluster.view().number("raft_commit_index");
-  const auto deadline = std::chrono::steady_clock::now() + cluster.endpoint().change_timeout;
-  for (;;) {
+  bool is_current = true;
+  return client::Wait(cluster.endpoint().change_timeout).until([&]() -> Status {
+    if (Status surveyed = std::exchange(is_current, false) ? Done{} : cluster.survey(); !surveyed) return surveyed;
     const NodeIds voters = voters_of(cluster);
     if (Status possible = check_quorum(cluster, voters, {id}, fmt::format("Stopping node {}", id)); !possible)
       return possible;
@@ -209,12 +211,8 @@ Status wait_for_quorum_without(Cluster& cluster, const std::string& id) {
       return node.member.id != id && node.member.votes && node.is_healthy() && applied >= committed;
     });
     if (2 * static_cast<std::size_t>(caught_up) > voters.size()) return Done{};
-    if (std::chrono::steady_clock::now() >= deadline)
-      return refusal("Timed out waiting until the other voters have caught up");
-    Status again = client::pause_briefly();
-    if (again) again = cluster.survey();
-    if (!again) return again;
-  }
+    return client::not_yet("Timed out waiting until the other voters have caught up");
+  });
 }
 
 // Fails if the leader would refuse writes without the node.
@@ -264,10 +262,9 @@ Status mark_drained(Cluster& cluster, const Node& node, bool drained) {
   if (!drained) return Done{};
   // The leader must know too, so that it chooses the node for no transfer.
   return cluster.wait_until(node.name() + " is drained", [&](const http::Info&) {
-    const Result<resp::Reply> nodes = cluster.call({"INFO", "nodes"});
-    const http::Info reports(nodes ? nodes->text : "");
-    const http::Info::Field* const report = reports.find("node" + node.member.id);
-    return nodes && (report == nullptr || report->part("drained") != "0");  // an older leader does not tell
+    const Result<http::Info> reports = cluster.info("nodes");
+    const http::Info::Field* const report = reports ? reports->find("node" + node.member.id) : nullptr;
+    return reports && (report == nullptr || report->part("drained") != "0");  // an older leader does not tell
   });
 }
 

@@ -42,29 +42,27 @@ Status wait_for_moves(Cluster& contact, double total, Console& console) {
   using std::chrono::steady_clock;
   const tools::Progress progress = console.progress_bar("Moving slots");
   const std::chrono::seconds timeout = contact.endpoint().change_timeout;
-  auto progressed_at = steady_clock::now();
-  auto noted_at = progressed_at;
-  for (double before = total;;) {
-    const Result<resp::Reply> reply = contact.call({"INFO", "shards"});
-    if (!reply) return reply.error();
-    const double left = http::Info(reply->text).number("shard_slots_moving");
+  auto noted_at = steady_clock::now();
+  double before = total;
+  client::Wait wait(timeout);
+  return wait.until([&]() -> Status {
+    const Result<http::Info> map = contact.info("shards");
+    if (!map) return map.error();
+    const double left = map->number("shard_slots_moving");
     if (left == 0) return Done{};
     total = std::max(total, left);
     progress(static_cast<std::uint64_t>(total - left), static_cast<std::uint64_t>(total));
     const auto now = steady_clock::now();
-    if (std::exchange(before, left) != left) progressed_at = now;
+    if (std::exchange(before, left) != left) wait.progressed();
     if (now >= noted_at + kProgressNoteInterval) {
       noted_at = now;
       console.note(fmt::format("{:.0f} of {:.0f} slots have moved", total - left, total));
     }
-    if (now >= progressed_at + timeout) {
-      return refusal(
-          fmt::format("No slot has moved for {} s, and {:.0f} are left. The moves continue. See "
-                      "redraft-admin status, and run this command again to keep waiting",
-                      timeout.count(), left));
-    }
-    if (Status paused = client::pause_briefly(); !paused) return paused;
-  }
+    return client::not_yet(
+        fmt::format("No slot has moved for {} s, and {:.0f} are left. The moves continue. See "
+                    "redraft-admin status, and run this command again to keep waiting",
+                    timeout.count(), left));
+  });
 }
 
 Result<store::SlotSet> free_slots(Cluster& contact, const std::vector<Shard>& shards) {
@@ -141,7 +139,7 @@ Result<std::uint64_t> rebalance_slots(std::vector<Shard>& shards, Cluster& conta
   std::uint64_t started = 0;
   for (int round = 0; round < kRebalanceRoundsMax; ++round) {
     const Result<resp::Reply> reply = contact.call(request);
-    if (!reply && !reply.error().message.starts_with("ERR Slots are being moved already")) return reply.error();
+    if (!reply && reply.error().code != ErrorCode::kInUse) return reply.error();
     const std::uint64_t count = reply ? static_cast<std::uint64_t>(reply->integer) : 0;
     if (reply && count == 0) return started;
     started += count;

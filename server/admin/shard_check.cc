@@ -86,9 +86,9 @@ Status check_value_sizes(const Cluster& cluster, const std::set<TrafficAnalysis:
     const Result<std::vector<resp::Reply>> replies = client->call_all(requests);
     if (!replies) return replies.error();
     for (std::size_t i = 0; i < replies->size(); ++i) {
-      const resp::Reply& reply = (*replies)[i];
-      if (reply.type == resp::Reply::Type::kError && !reply.text.starts_with("MOVED")) return refusal(reply.text);
-      if (static_cast<double>(reply.integer) <= limit) continue;
+      const Result<resp::Reply> reply = client::checked((*replies)[i]);
+      if (!reply && reply.error().code != ErrorCode::kRedirected) return reply.error();
+      if (!reply || static_cast<double>(reply->integer) <= limit) continue;
       check.add({"Commands across slots use values that are larger than cross-shard-max-bytes.",
                  "Give the keys of such a command a common hash tag, or raise cross-shard-max-bytes.", 1,
                  plain_text(requests[i].back())});

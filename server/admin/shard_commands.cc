@@ -11,7 +11,6 @@
 #include "server/admin/newcomer.h"
 #include "server/admin/rebalance.h"
 #include "server/admin/shards.h"
-#include "server/client/wait.h"
 
 namespace redraft::admin {
 namespace {
@@ -23,18 +22,6 @@ void print_shards(const std::vector<Shard>& shards, Console& console) {
     if (!is_sharded(shards) || shard.has_leader()) continue;
     console.note(
         fmt::format("Warning: shard {} has no reachable leader, so its figures may be outdated", shard.summary.id));
-  }
-}
-
-// Polls the map of `contact` until the condition holds.
-Status wait_for_map(Cluster& contact, std::string_view what,
-                    const std::function<bool(const std::vector<http::Shard>&)>& condition) {
-  for (const auto deadline = std::chrono::steady_clock::now() + contact.endpoint().change_timeout;;) {
-    const Result<resp::Reply> reply = contact.call({"INFO", "shards"});
-    if (!reply) return reply.error();
-    if (condition(http::shards_of(http::Info(reply->text)))) return Done{};
-    if (std::chrono::steady_clock::now() >= deadline) return refusal(fmt::format("Timed out waiting until {}", what));
-    if (Status paused = client::pause_briefly(); !paused) return paused;
   }
 }
 
@@ -100,9 +87,10 @@ Status forget_shard(Cluster& contact, const http::Shard& shard, bool forces) {
   request.insert(request.end(), shard.names.begin(), shard.names.end());
   if (forces) request.emplace_back("FORCE");
   if (const Result<resp::Reply> reply = contact.call(request); !reply) return reply.error();
-  return wait_for_map(contact, fmt::format("shard {} has left", shard.id), [&](const std::vector<http::Shard>& listed) {
-    return std::ranges::count(listed, shard.id, &http::Shard::id) == 0;
-  });
+  const auto has_left = [&](const http::Info& map) {
+    return std::ranges::count(http::shards_of(map), shard.id, &http::Shard::id) == 0;
+  };
+  return contact.wait_until(fmt::format("shard {} has left", shard.id), has_left, "shards");
 }
 
 }  // namespace
@@ -131,14 +119,14 @@ Status add_shard(const Arguments& arguments, Console& console) {
     if (!confirmed) return confirmed;
   }
   if (const Result<resp::Reply> reply = (*contact)->call(newcomer->meet_request()); !reply) return reply.error();
+  const auto is_listed = [&](const http::Info& map) {
+    return std::ranges::any_of(http::shards_of(map),
+                               [&](const http::Shard& one) { return std::ranges::count(one.names, *name) != 0; });
+  };
   // The next command may ask any shard.
   for (Shard& shard : *shards) {
     if (!shard.has_leader()) continue;
-    const Status joined = wait_for_map(
-        *shard.cluster, text + " is in the map" + shard.suffix(), [&](const std::vector<http::Shard>& listed) {
-          return std::ranges::any_of(listed,
-                                     [&](const http::Shard& one) { return std::ranges::count(one.names, *name) != 0; });
-        });
+    const Status joined = shard.cluster->wait_until(text + " is in the map" + shard.suffix(), is_listed, "shards");
     if (!joined) return joined;
   }
   console.note("redraft-admin shard rebalance moves slots to the new shard");

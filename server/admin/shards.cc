@@ -5,10 +5,9 @@
 #include <algorithm>
 #include <future>
 #include <limits>
-#include <sstream>
 
+#include "server/client/topology.h"
 #include "server/http/units.h"
-#include "server/tools/backup_manifest.h"
 
 namespace redraft::admin {
 namespace {
@@ -71,28 +70,19 @@ Result<std::vector<Shard>> open_shards(const Endpoint& endpoint) {
 }
 
 Result<std::map<std::uint64_t, store::SlotSet>> slots_by_shard(Cluster& contact, const std::vector<Shard>& shards) {
-  constexpr int kFieldsBeforeSlots = 8;
-  const Result<resp::Reply> reply = contact.call({"CLUSTER", "NODES"});
+  const Result<resp::Reply> reply = contact.call({"CLUSTER", "SHARDS"});
   if (!reply) return reply.error();
   std::map<std::uint64_t, store::SlotSet> owned;
   owned[0].add({0, store::kSlotCount - 1});
   for (const Shard& shard : shards) owned.try_emplace(shard.summary.id);
-  std::istringstream lines(reply->text);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream words(line);
-    std::string name;
-    words >> name;
-    std::string word;
-    for (int field = 1; field < kFieldsBeforeSlots; ++field) words >> word;
-    const auto shard = std::ranges::find_if(
-        shards, [&](const Shard& one) { return std::ranges::count(one.summary.names, name) != 0; });
-    while (words >> word) {
-      const auto slots = tools::parse_slot_ranges(word.find('-') == std::string::npos ? word + "-" + word : word);
-      if (!slots) continue;
-      if (shard == shards.end()) return refusal("The shards have just changed. Run the command again");
-      owned[shard->summary.id].add(*slots);
-      owned[0].remove(*slots);
-    }
+  for (const client::ShardRoute& route : client::routes_of(*reply, contact.endpoint())) {
+    if (route.slots.empty()) continue;
+    const auto shard = std::ranges::find_if(shards, [&](const Shard& one) {
+      return std::ranges::find_first_of(one.summary.names, route.names) != one.summary.names.end();
+    });
+    if (shard == shards.end()) return refusal("The shards have just changed. Run the command again");
+    owned[shard->summary.id].add(route.slots);
+    owned[0].remove(route.slots);
   }
   return owned;
 }
