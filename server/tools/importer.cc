@@ -18,6 +18,8 @@ namespace {
 using redis_link::Items;
 using redis_link::RdbItem;
 
+// A round sends its requests piece by piece while it reads them from the file, and then waits for their replies.
+constexpr std::size_t kPieceSize = std::size_t{256} << 10;
 constexpr std::size_t kRoundSize = std::size_t{2} << 20;
 constexpr std::uint64_t kErrorsShown = 20;
 
@@ -159,19 +161,23 @@ Status Importer::check_evictions() {
 }
 
 Status Importer::load(Items& items) {
-  for (bool is_at_end = false; !is_at_end;) {
-    const Result<RdbItem> item = items.next();
-    if (!item) return item.error();
-    is_at_end = item->kind == RdbItem::Kind::kEnd;
-    if (!is_at_end) add(*item);
-    if (!is_at_end && bytes_ < kRoundSize) continue;
-    while (!requests_.empty()) {
-      if (Status sent = retry([&] { return send_round(); }); !sent) return sent;
-    }
+  while (!is_at_end_ || !requests_.empty()) {
+    Status done = requests_.empty() ? read_piece(items) : retry([&] { return run_round(items); });
+    if (!done) return done;
     show_progress(items.position(), items.size(), false);
   }
   ensure(bytes_ == 0 && counts_.keys + counts_.libraries + counts_.index_commands + counts_.refused == added_,
          "every request was answered exactly once");
+  return Done{};
+}
+
+Status Importer::read_piece(Items& items) {
+  for (const std::size_t wanted = bytes_ + kPieceSize; !is_at_end_ && bytes_ < wanted;) {
+    const Result<RdbItem> item = items.next();
+    if (!item) return item.error();
+    is_at_end_ = item->kind == RdbItem::Kind::kEnd;
+    if (!is_at_end_) add(*item);
+  }
   return Done{};
 }
 
@@ -196,37 +202,23 @@ void Importer::leave_out(const std::string& name, const std::string& reason) {
   std::fprintf(stderr, "Skipped '%s': %s\n", name.c_str(), reason.c_str());
 }
 
-// Sends the requests that are in the same database as the first one, and removes those that get a final reply. Sends to
-// all shards before it reads any reply, so that they work in parallel. A failure on one shard does not discard the
-// replies of the others.
-Status Importer::send_round() {
+// Sends requests up to the first one for another database, and removes those that get a final reply. Sends to all
+// shards before it reads any reply, so that they work in parallel. A failure on one shard does not discard the replies
+// of the others.
+Status Importer::run_round(Items& items) {
   const std::uint64_t db = requests_.front().db;
-  std::vector<std::vector<Request*>> shares(router_.shards());
-  for (Request& request : requests_) {
-    const bool is_library = request.kind == RdbItem::Kind::kFunctions;
-    request.replies_missing = is_library ? shares.size() : 1;
-    request.refusal.clear();
-    if (request.db != db) continue;
-    if (!is_library) shares[router_.shard_of(request.name)].push_back(&request);
-    for (std::size_t shard = 0; is_library && shard < shares.size(); ++shard) shares[shard].push_back(&request);
-  }
+  std::vector<Share> shares(router_.shards());
   Status outcome = Done{};
-  std::map<std::size_t, client::Client*> sent_to;
-  for (std::size_t shard = 0; shard < shares.size(); ++shard) {
-    if (shares[shard].empty()) continue;
-    std::string pipeline;
-    for (const Request* request : shares[shard]) pipeline += request->bytes;
-    const Result<client::Client*> leader = router_.connect(shard, db);
-    const Status sent = leader ? (*leader)->send(pipeline) : leader.error();
-    if (!sent && !client::may_retry(sent.error())) return sent.error();
-    if (sent) {
-      sent_to[shard] = *leader;
-    } else {
-      outcome = sent;
-    }
+  std::size_t sent = 0;
+  for (bool sends_more = true; sends_more;) {
+    for (; sent < requests_.size() && requests_[sent].db == db; ++sent) route(requests_[sent], shares);
+    outcome = send_shares(shares, db);
+    sends_more = outcome && sent == requests_.size() && bytes_ < kRoundSize && !is_at_end_;
+    if (sends_more) outcome = read_piece(items);
+    if (!outcome && !client::may_retry(outcome.error())) return outcome;
   }
-  for (const auto& [shard, leader] : sent_to) {
-    if (Status received = receive_replies(*leader, shares[shard]); !received) outcome = received;
+  for (const Share& share : shares) {
+    if (Status received = receive_replies(share); !received) outcome = received;
   }
   const auto is_answered = [](const Request& request) { return request.replies_missing == 0; };
   for (const Request& request : requests_) {
@@ -236,14 +228,40 @@ Status Importer::send_round() {
   return outcome;
 }
 
+void Importer::route(Request& request, std::vector<Share>& shares) const {
+  const std::span<Share> receivers = request.kind == RdbItem::Kind::kFunctions
+                                         ? std::span(shares)
+                                         : std::span(shares).subspan(router_.shard_of(request.name), 1);
+  request.replies_missing = receivers.size();
+  request.refusal.clear();
+  for (Share& share : receivers) {
+    share.requests.push_back(&request);
+    share.unsent += request.bytes;
+  }
+}
+
+Status Importer::send_shares(std::vector<Share>& shares, std::uint64_t db) {
+  Status outcome = Done{};
+  for (std::size_t shard = 0; shard < shares.size(); ++shard) {
+    if (shares[shard].unsent.empty()) continue;
+    const Result<client::Client*> leader = router_.connect(shard, db);
+    const Status sent = leader ? (*leader)->send(shares[shard].unsent) : leader.error();
+    shares[shard].unsent.clear();
+    shares[shard].leader = sent ? *leader : nullptr;
+    if (!sent && (outcome || client::may_retry(outcome.error()))) outcome = sent;
+  }
+  return outcome;
+}
+
 // Returns the first error that may be retried. A later refusal is not final, because it may be a consequence: an alias
 // needs its index.
-Status Importer::receive_replies(client::Client& leader, const std::vector<Request*>& share) {
+Status Importer::receive_replies(const Share& share) {
+  if (share.leader == nullptr) return Done{};
   Status outcome = Done{};
-  for (Request* const request : share) {
-    const Result<resp::Reply> reply = leader.receive();
+  for (Request* const request : share.requests) {
+    const Result<resp::Reply> reply = share.leader->receive();
     if (!reply && outcome && client::may_retry(retry_if_full(reply.error()))) outcome = retry_if_full(reply.error());
-    if (!leader.connected()) break;
+    if (!share.leader->connected()) break;
     if (!reply && !outcome) continue;
     if (!reply) request->refusal = reply.error().message;
     --request->replies_missing;

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -49,8 +50,14 @@ class Importer {
     std::uint64_t db = 0;
     std::string name;  // of the key or the index
     std::string bytes;
-    std::size_t replies_missing = 0;  // in the current round
+    std::size_t replies_missing = 1;  // in the current round
     std::string refusal = {};         // the error reply in the current round
+  };
+  // One shard's part of a round.
+  struct Share {
+    std::vector<Request*> requests;
+    std::string unsent;
+    client::Client* leader = nullptr;  // null if no replies will come
   };
 
   // Repeats `attempt` with the current leaders until it succeeds, fails for good, or has made no progress for too long.
@@ -61,10 +68,13 @@ class Importer {
   [[nodiscard]] Status check_server(const redis_link::Items& items);
   [[nodiscard]] Status check_evictions();
   [[nodiscard]] Status load(redis_link::Items& items);
+  [[nodiscard]] Status read_piece(redis_link::Items& items);
   void add(const redis_link::RdbItem& item);
   void leave_out(const std::string& name, const std::string& reason);
-  [[nodiscard]] Status send_round();
-  [[nodiscard]] static Status receive_replies(client::Client& leader, const std::vector<Request*>& share);
+  [[nodiscard]] Status run_round(redis_link::Items& items);
+  void route(Request& request, std::vector<Share>& shares) const;
+  [[nodiscard]] Status send_shares(std::vector<Share>& shares, std::uint64_t db);
+  [[nodiscard]] static Status receive_replies(const Share& share);
   void count_reply(const Request& request);
   void show_progress(std::uint64_t done, std::uint64_t size, bool last);
 
@@ -72,13 +82,14 @@ class Importer {
   client::Router router_;
   client::Wait wait_{options_.server.change_timeout};
   std::set<std::string> reported_;                 // the errors that were retried; each is printed once
-  std::vector<Request> requests_;                  // those without a final reply, in the order of the files
+  std::deque<Request> requests_;                   // those without a final reply, in the order of the files
   std::size_t bytes_ = 0;                          // of `requests_`
   std::uint64_t request_max_ = ~std::uint64_t{0};  // the size of the largest request that the server accepts
   std::map<std::string, double> evicted_before_;   // evicted_keys of each group when the import began
   std::chrono::steady_clock::time_point last_shown_;
   std::uint64_t unshown_bytes_ = 0;  // that were imported since the progress was last printed
   std::uint64_t added_ = 0;          // the total number of requests that were queued
+  bool is_at_end_ = false;           // of the files
   Counts counts_;
 };
 

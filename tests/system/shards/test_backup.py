@@ -240,6 +240,16 @@ class Migration(WithTools):
         self.tool("--export", address(cluster.nodes[0]), file, "--single-shard")
         self.assertLess(file.stat().st_size, 1000)
 
+    def test_an_import_at_a_proxy_port_goes_to_the_main_ports(self):
+        cluster = self.enterContext(Movable(2, proxy=True))
+        with RedisServer() as redis:
+            ask(redis, "DEBUG", "POPULATE", 100)
+            ask(redis, "FUNCTION", "LOAD", LIBRARY)
+            ask(redis, "SAVE")
+            output = self.tool("--import", redis.directory / "dump.rdb", f"127.0.0.1:{cluster.nodes[1].proxy_port}")
+        self.assertEqual(output, "100%: imported 100 keys, 1 function libraries\n")
+        self.assertEqual([ask(leader, "FCALL", "answer", 0) for leader in cluster.nodes], [42, 42])
+
     @unittest.skipUnless(LONG, "it needs a large file")
     def test_an_import_survives_the_loss_of_leaders(self):
         cluster = self.enterContext(Movable(2, 3, ("--election-timeout", 1000 * SLOWDOWN)))
