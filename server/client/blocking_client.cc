@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "resp/request.h"
 
 namespace redraft::client {
 namespace {
@@ -215,11 +214,6 @@ Result<resp::Reply> BlockingClient::receive() {
     if (!got) return got.error();
     input_.append(buffer.data(), *got);
   }
-}
-
-Result<resp::Reply> BlockingClient::call(const std::vector<std::string_view>& words) {
-  if (Status sent = send(resp::encode_request(words)); !sent) return sent.error();
-  return receive();
 }
 
 Result<std::vector<resp::Reply>> BlockingClient::exchange(std::string_view pipeline, std::size_t count,

@@ -50,11 +50,9 @@ class BlockingClient {
   [[nodiscard]] bool connected() const { return socket_.valid(); }
   [[nodiscard]] int fd() const { return socket_.get(); }
 
-  // `send`, `receive` and `call` fail after the timeout without progress. `call` sends one command and returns its
-  // reply.
+  // These fail after the timeout without progress.
   [[nodiscard]] Status send(std::string_view bytes);
   [[nodiscard]] Result<resp::Reply> receive();
-  [[nodiscard]] Result<resp::Reply> call(const std::vector<std::string_view>& words);
 
   // Sends a pipeline of `count` commands and returns their replies. It receives while it sends, so a pipeline of any
   // size cannot deadlock. It has no timeout, and needs a connection without TLS. After an error, it is unknown whether

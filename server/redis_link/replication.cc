@@ -12,8 +12,8 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/http/info.h"
 #include "server/net/say.h"
-#include "server/redis_link/info_field.h"
 #include "server/redis_link/restore_command.h"
 #include "server/redis_link/search_commands.h"
 
@@ -76,7 +76,7 @@ Error Replication::run() {
   if (position_) view_.offset = position_->offset;
   const auto info = call_node(encode_request({"INFO", "replication"}), 1);
   if (!info) return info.error();
-  own_id_ = info_field(info->front().text, "master_replid");
+  own_id_ = http::Info(info->front().text).text("master_replid");
   Result<bool> attached = synchronize();
   if (attached && !*attached) attached = synchronize();
   if (!attached) return attached.error();
@@ -97,10 +97,11 @@ Result<bool> Replication::synchronize() {
   // masteruser may not run INFO, the check is made on the reply to PSYNC.
   const Result<std::string> info = source_.info("replication");
   if (!info) return info.error();
-  if (Status other = check_other_cluster(own_id_, info_field(*info, "master_replid")); !other) return other.error();
+  if (Status other = check_other_cluster(own_id_, http::Info(*info).text("master_replid")); !other)
+    return other.error();
   const bool has_position = position_.has_value();
   const Result<bool> rdb_only =
-      !has_position && info_field(*info, "repl_backlog_active") == "0" ? detach_if_idle() : false;
+      !has_position && http::Info(*info).text("repl_backlog_active") == "0" ? detach_if_idle() : false;
   if (!rdb_only) return rdb_only.error();
   const Result<bool> dump = source_.psync(position_);
   if (!dump) return dump.error();
@@ -127,7 +128,7 @@ Result<bool> Replication::detach_if_idle() {
   if (!pause(-1, kShortPause)) return interrupted();
   const Result<std::string> after = source_.info("persistence");
   if (!after) return after.error();
-  return info_field(*before, kWrites) == info_field(*after, kWrites) ? source_.request_rdb_only() : false;
+  return http::Info(*before).text(kWrites) == http::Info(*after).text(kWrites) ? source_.request_rdb_only() : false;
 }
 
 // Returns the replication stream position that the cluster has committed. The query goes through the Raft log, so that
