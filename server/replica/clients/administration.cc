@@ -13,6 +13,7 @@
 #include "server/commands/letter_case.h"
 #include "server/replica/metrics/command_log.h"
 #include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 
 namespace redraft::replica {
 namespace {
@@ -31,7 +32,10 @@ bool may_be_read(const commands::Command& command, std::span<const std::string_v
   if (command.id == commands::CommandId::kAclSetuser) return i < 3 || is_right(arguments[i]);
   if (command.id != commands::CommandId::kConfigSet) return true;
   const bool is_value = i % 2 == 1;
-  const Directive* const directive = find_directive(arguments[is_value ? i - 1 : i]);
+  const std::size_t pair = is_value ? i - 1 : i;
+  if (commands::equals_ignoring_case(arguments[pair], kFromConfig))
+    return !is_value || find_directive(arguments[i]) != nullptr;
+  const Directive* const directive = find_directive(arguments[pair]);
   return directive != nullptr && !(is_value && directive->is(Directive::kSensitive));
 }
 

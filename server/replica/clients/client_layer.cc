@@ -243,7 +243,7 @@ void ClientLayer::reset(Session& session) {
 
 // Updates the state that this node derives from the cluster's settings.
 void ClientLayer::settings_changed() {
-  shared_settings_.adopt(*state_.store());
+  shared_settings_.adopt(state_);
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {

@@ -170,7 +170,7 @@ class ClientLayer final : public GroupClients {
   }
   void run_on_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) override {
     // CONFIG GET must show a shared setting that the same transaction has changed.
-    if (command.id == commands::CommandId::kConfigGet) shared_settings_.adopt(*state_.store());
+    if (command.id == commands::CommandId::kConfigGet) shared_settings_.adopt(state_);
     local_commands_.run_queued(sessions_.find(running_.session), command, arguments, reply);
   }
   void denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) override;
@@ -244,7 +244,7 @@ class ClientLayer final : public GroupClients {
   ClientOutput output_;
   const ClientServices services_;
   ConfigSync config_sync_{settings_, host_, group_, services_.peers, users_, self_, now_};
-  SharedSettings shared_settings_{settings_, host_, actions_};
+  SharedSettings shared_settings_{settings_, host_, actions_, now_};
   RdbSaver rdb_saver_{group_, host_, settings_, statistics_, now_};
   RunningCommand running_;
   Closer closer_{services_};

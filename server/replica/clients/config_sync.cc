@@ -32,16 +32,17 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
   read_record();
   const bool had_record = recorded_.has_value();
   if (!had_record) write_record();
-  const bool changed = recorded_ && *recorded_ != ConfigRecord(lines_);
+  const bool changed = recorded_ && recorded_->differs_for_cluster(lines_);
   std::vector<UserChange> expected(log.begin(), log.end());
-  if (changed || !lines_.empty()) {
+  if (lines_.size() > 1 || recorded_ != ConfigRecord(lines_)) {
     step_ = Step::kWait;
     // This first plan is provisional, because this node's log may be out of date. `send_changes` plans again after the
     // read barrier.
     const ConfigPlan first = plan(users_after(store, log));
     const bool knows_users = has_cluster && (!log.empty() || !store.users().empty());
     if (knows_users) expected.insert(expected.end(), first.changes.begin(), first.changes.end());
-    has_changes_ = knows_users && (changed || !had_record || first.changes_users);
+    const bool has_cluster_lines = ConfigRecord(ConfigLines()).differs_for_cluster(lines_);
+    has_changes_ = knows_users && (changed || (!had_record && has_cluster_lines) || !first.changes.empty());
     withholds_data_ = first.changes_users;
     if (first.wants_password || first.changes_users) users_.keep_provisional();
   }
@@ -182,10 +183,10 @@ void ConfigSync::write_record() {
 }
 
 void ConfigSync::line_rewritten(std::string_view name, std::string_view before, std::string_view after) {
-  const auto line = lines_.find(name);
+  const std::string& line = lines_.try_emplace(std::string(name), before).first->second;
   // Ignore a line that the command line or an included file overrides.
-  if (line == lines_.end() || line->second != before) return;
-  line->second = after;
+  if (line != before) return;
+  lines_[std::string(name)] = after;
   record_is_due_ = true;
 }
 

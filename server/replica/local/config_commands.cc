@@ -10,6 +10,7 @@
 #include "server/replica/settings/settings_file.h"
 #include "server/replica/settings/settings_table.h"
 #include "server/replica/settings/shared_setting.h"
+#include "server/replica/state/config_record.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica::local {
@@ -93,6 +94,18 @@ std::string_view why_not_for_all_shards(LocalContext& context, const Directive& 
   return context.actions.all_at_fourth_level() ? "" : "at the proxy port it needs feature level 4 on all shards";
 }
 
+// Returns the arguments of CONFIG SET, with each `from-config NAME` replaced by that name and its configured value.
+std::vector<std::string_view> with_configured_values(LocalContext& context) {
+  std::vector<std::string_view> arguments(context.arguments.begin(), context.arguments.end());
+  for (std::size_t i = 2; i + 1 < arguments.size(); i += 2) {
+    if (!argument_is(context, i, kFromConfig)) continue;
+    arguments[i] = arguments[i + 1];
+    const Settings& settings = context.actions.settings();
+    if (settings.known(arguments[i])) arguments[i + 1] = settings.configured_or_default(arguments[i]);
+  }
+  return arguments;
+}
+
 }  // namespace
 
 void config_get(LocalContext& context) {
@@ -113,7 +126,7 @@ void config_get(LocalContext& context) {
 // one entry of the log, checked before it is proposed.
 void config_set(LocalContext& context) {
   Settings& settings = context.actions.settings();
-  const std::span<const std::string_view> arguments = context.arguments;
+  const std::vector<std::string_view> arguments = with_configured_values(context);
   if (arguments.size() % 2 != 0) return context.reply.error(kSyntaxError);
   const auto failed = [&context](std::string_view name, std::string_view why) {
     context.reply.error("ERR CONFIG SET failed (possibly related to argument '" + std::string(name) + "') - " +
@@ -139,8 +152,13 @@ void config_set(LocalContext& context) {
     }
     directives.push_back(directive);
   }
+  const auto reverts = [&context](std::size_t n) { return argument_is(context, 2 * n + 2, kFromConfig); };
+  const auto is_stored = [&context](const Directive& directive) {
+    return !context.actions.cluster_setting(shared_setting_name(directive)).value_or("").empty();
+  };
   std::vector<std::pair<std::string, std::string>> replicated;
   for (std::size_t n = 0; n < directives.size(); ++n) {
+    if (reverts(n) && context.in_transaction) return context.reply.error(kNotInTransaction);
     Result<std::string> text = settings.canonical_form(directives[n]->name, arguments[2 * n + 3]);
     if (!text) return failed(directives[n]->name, text.error().message);
     if (const std::string_view why = why_unusable(context, directives[n]->name, *text); !why.empty()) {
@@ -150,9 +168,14 @@ void config_set(LocalContext& context) {
       return failed(directives[n]->name, why);
     }
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->stored_name(), *text);
-    if (is_set_for_all(context, *directives[n])) {
-      replicated.emplace_back(shared_setting_name(*directives[n]),
-                              shared_setting_record(*text, context.actions.view().wall_us));
+    const std::string shared = shared_setting_name(*directives[n]);
+    // A follower may not have applied the stored value yet.
+    const bool may_be_stored =
+        can_be_shared(*directives[n]) && context.actions.all_at_fourth_level() && context.actions.view().leader != 0;
+    if (reverts(n) && (may_be_stored || is_stored(*directives[n]))) {
+      replicated.emplace_back(shared, "");
+    } else if (!reverts(n) && is_set_for_all(context, *directives[n])) {
+      replicated.emplace_back(shared, shared_setting_record(*text, context.actions.view().wall_us));
     }
   }
   const auto password = std::ranges::find(replicated, "requirepass", &std::pair<std::string, std::string>::first);
@@ -175,10 +198,10 @@ void config_set(LocalContext& context) {
   };
   for (std::size_t n = 0; n < directives.size(); ++n) {
     if (directives[n]->is(Directive::kCluster) || directives[n]->is(Directive::kImmutable)) continue;
-    if (is_set_for_all(context, *directives[n])) continue;
+    if (reverts(n) ? is_stored(*directives[n]) : is_set_for_all(context, *directives[n])) continue;
     before.emplace_back(directives[n]->name, *settings.find(directives[n]->name));
     changed.push_back(directives[n]->name);
-    Status set = settings.set(directives[n]->name, arguments[2 * n + 3]);
+    Status set = settings.change(directives[n]->name, arguments[2 * n + 3]);
     if (set) set = settings.check_ratios();
     if (!set) {
       take_back();
@@ -188,6 +211,9 @@ void config_set(LocalContext& context) {
   if (const Status tried = changed.empty() ? Status(Done{}) : context.actions.try_settings(changed); !tried) {
     take_back();
     return failed(directive_to_blame(changed, tried.error()), tried.error().message);
+  }
+  for (std::size_t n = 0; n < directives.size(); ++n) {
+    if (reverts(n) && !is_stored(*directives[n])) settings.revert(directives[n]->name);
   }
   for (const auto& [name, text] : before) context.actions.setting_changed(name);
   if (!replicated.empty()) return context.actions.set_cluster_settings(context.session, replicated);
@@ -235,7 +261,7 @@ void config_resetstat(LocalContext& context) {
 // Keeps the file's comments and order, replaces lines whose value has changed, and adds the node settings that the file
 // did not name under Redis's own marker. Cluster settings are not added, since the log keeps them.
 void config_rewrite(LocalContext& context) {
-  const Settings& settings = context.actions.settings();
+  Settings& settings = context.actions.settings();
   if (settings.config_file().empty()) {
     return context.reply.error("ERR The server is running without a config file");
   }
@@ -243,11 +269,11 @@ void config_rewrite(LocalContext& context) {
   const std::string old_text = context.actions.read_config_file(settings.config_file()).value_or("");
   if (old_text.size() > kTextFileMax) return context.reply.error("ERR Rewriting config file: it is larger than 64 MB");
   struct ReplacedLine {
-    std::string_view name;
+    const Directive* directive;
     std::string before;
     std::string after;
   };
-  std::vector<ReplacedLine> replaced;  // those of cluster settings
+  std::vector<ReplacedLine> replaced;
   std::string text;
   bool marked = false;
   std::set<const Directive*> written;
@@ -268,9 +294,12 @@ void config_rewrite(LocalContext& context) {
       const bool stays = !before || !after || *before == *after ||
                          (directive->name == "requirepass" && hashed_requirepass(*before) == *after);
       text += (stays ? line : file_line(*directive, *after)) + "\n";
-      if (!stays) replaced.push_back({directive->name, *before, *after});
+      if (!stays) replaced.push_back({directive, *before, *after});
     } else if (written.insert(directive).second) {
-      text += file_line(*directive, *settings.find(directive->name)) + "\n";
+      const std::string& value = *settings.find(directive->name);
+      const Result<std::string> before = canonical_text(*directive, std::span(*words).subspan(1), directive->text);
+      text += file_line(*directive, value) + "\n";
+      replaced.push_back({directive, before ? *before : value, value});
     }
   }
   for (const Directive& directive : all_directives()) {
@@ -282,10 +311,15 @@ void config_rewrite(LocalContext& context) {
     if (!marked) text += std::string(kMarker) + "\n";
     marked = true;
     text += file_line(directive, value) + "\n";
+    replaced.push_back({&directive, value, value});
   }
   Status done = context.actions.write_config_file(settings.config_file(), text);
   if (!done) return context.reply.error(done.error().message);
-  for (const ReplacedLine& line : replaced) context.actions.config_line_rewritten(line.name, line.before, line.after);
+  for (const auto& [directive, before, after] : replaced) {
+    settings.note_rewritten(directive->name);
+    const std::string name = line_name(*directive);
+    if (!name.empty()) context.actions.config_line_rewritten(name, before, after);
+  }
   context.reply.ok();
 }
 
@@ -295,6 +329,8 @@ void config_help(LocalContext& context) {
       "    Return parameters matching the glob-like <pattern> and their values.",
       "SET <directive> <value>",
       "    Set the configuration <directive> to <value>.",
+      "SET FROM-CONFIG <directive>",
+      "    Use the value of the configuration file again.",
       "RESETSTAT",
       "    Reset statistics reported by the INFO command.",
       "REWRITE",

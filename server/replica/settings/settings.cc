@@ -110,6 +110,39 @@ Status Settings::set(std::string_view name, std::string_view text) {
   return Done{};
 }
 
+Status Settings::change(std::string_view name, std::string_view text) {
+  const std::string* const line = configured(name);
+  texts_->overridden.try_emplace(find_directive(name), line == nullptr ? std::nullopt : std::optional(*line));
+  return set(name, text);
+}
+
+void Settings::revert(std::string_view name) {
+  const Directive* const directive = find_directive(name);
+  const auto line = texts_->overridden.extract(directive);
+  if (line.empty()) return;
+  texts_->of(*directive) = line.mapped().value_or(std::string(directive->text));
+  if (directive->take != nullptr) directive->take(values_, texts_->of(*directive));
+  if (line.mapped()) return;
+  texts_->given.erase(directive);
+  if (directive->name == "snapshot-log-bytes") values_.snapshot_log_bytes_is_set = false;
+  if (directive->name == "snapshot-log-entries") values_.snapshot_log_entries_is_set = false;
+}
+
+const std::string* Settings::configured(std::string_view name) const {
+  const auto line = texts_->overridden.find(find_directive(name));
+  if (line == texts_->overridden.end()) return given(name) ? find(name) : nullptr;
+  return line->second ? &*line->second : nullptr;
+}
+
+std::string_view Settings::configured_or_default(std::string_view name) const {
+  const std::string* const line = configured(name);
+  return line == nullptr ? find_directive(name)->text : *line;
+}
+
+void Settings::note_rewritten(std::string_view name) {
+  texts_->overridden.erase(find_directive(name));
+}
+
 bool Settings::loopback_only() const {
   return std::ranges::all_of(values_.bind, is_loopback);
 }

@@ -58,6 +58,15 @@ class Settings {
   [[nodiscard]] Result<std::string> canonical_form(std::string_view name, std::string_view text) const;
   // Checks and sets the text and the typed value.
   [[nodiscard]] Status set(std::string_view name, std::string_view text);
+  // The same at run time. It remembers the configuration's line, to which `revert` returns.
+  [[nodiscard]] Status change(std::string_view name, std::string_view text);
+  void revert(std::string_view name);
+  // Returns the value in the file or on the command line, or null if neither names the directive.
+  [[nodiscard]] const std::string* configured(std::string_view name) const;
+  // Returns that value, or else the default.
+  [[nodiscard]] std::string_view configured_or_default(std::string_view name) const;
+  // Records that CONFIG REWRITE has written the current value to the file.
+  void note_rewritten(std::string_view name);
   // Rules between values: election-timeout against heartbeat-interval and the like.
   [[nodiscard]] Status check_ratios() const;
   // Every address of `bind` is this machine's own: protected-mode and the peer port need no secret then.

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -77,6 +79,8 @@ struct Directive {
 struct SettingTexts {
   std::vector<std::string> values;
   std::set<const Directive*> given;
+  // The configuration's lines for the directives that have changed at run time; nothing if it has no such line.
+  std::map<const Directive*, std::optional<std::string>> overridden;
   [[nodiscard]] std::string& of(const Directive& directive) {
     return values[static_cast<std::size_t>(&directive - all_directives().data())];
   }

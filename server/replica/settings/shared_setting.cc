@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "resp/number.h"
+
 namespace redraft::replica {
 namespace {
 
@@ -36,6 +38,19 @@ std::string shared_setting_record(std::string_view value, std::uint64_t wall_us)
 
 std::string_view shared_setting_value(std::string_view record) {
   return record.substr(record.find(' ') + 1);
+}
+
+std::uint64_t shared_setting_time_us(std::string_view record) {
+  return resp::parse_uint64(record.substr(0, record.find(' '))).value_or(0);
+}
+
+bool weakens_durability(const Directive& directive, std::string_view value, std::string_view configured) {
+  if (value == configured) return false;
+  if (directive.name == "appendfsync") return value == "no" || configured == "always";
+  const auto number = [](std::string_view text) { return resp::parse_uint64(text).value_or(0); };
+  if (directive.name == "min-replicas-to-write") return number(value) < number(configured);
+  if (directive.name != "min-replicas-max-lag") return false;
+  return value == "0" || (configured != "0" && number(value) > number(configured));  // 0 turns the check off
 }
 
 }  // namespace redraft::replica

@@ -23,5 +23,13 @@ namespace redraft::replica {
 // itself. An empty record means that the setting is not shared.
 [[nodiscard]] std::string shared_setting_record(std::string_view value, std::uint64_t wall_us);
 [[nodiscard]] std::string_view shared_setting_value(std::string_view record);
+[[nodiscard]] std::uint64_t shared_setting_time_us(std::string_view record);
+
+// Returns true if acknowledged writes are less durable with `value` than with `configured`.
+[[nodiscard]] bool weakens_durability(const Directive& directive, std::string_view value, std::string_view configured);
+
+// `CONFIG SET from-config NAME` takes a directive's value from the configuration again, and removes its stored value.
+// As a form of CONFIG SET it needs the same permission, and works at feature level 4.
+inline constexpr std::string_view kFromConfig = "from-config";
 
 }  // namespace redraft::replica

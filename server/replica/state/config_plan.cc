@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 
@@ -19,6 +19,7 @@ constexpr std::string_view kDefaultUserLine = "user default";
 std::string how_to_set(const Directive& directive, const std::string& value) {
   if (directive.name == "databases") return "The number of databases is fixed when a cluster is created";
   if (directive.name == "replicaof") return "To apply it, run REPLICAOF " + (value.empty() ? "NO ONE" : value);
+  if (can_be_shared(directive)) return fmt::format("To apply it, run CONFIG SET {} {}", kFromConfig, directive.name);
   return "To apply it, run CONFIG SET " + std::string(directive.name) + " " + value;
 }
 
@@ -30,7 +31,7 @@ class ConfigPlanner {
 
   ConfigPlan run() && {
     for (const Directive& directive : all_directives()) {
-      if (directive.is(Directive::kCluster) && directive.name != kPasswordLine) plan_setting(directive);
+      if (!line_name(directive).empty() && directive.name != kPasswordLine) plan_setting(directive);
     }
     // `wanted_` needs the planned acl-pubsub-default, which decides what a user's rules mean.
     std::vector<UserChange> all{settings_, {false, default_user_change()}};
@@ -72,13 +73,18 @@ class ConfigPlanner {
     return present != nullptr && wanted != nullptr && present->describe() == wanted->describe();
   }
 
-  void explain(std::string_view name, const std::string& action) {
-    const bool removed = !lines_.contains(name);
+  static std::string_view title_of(std::string_view line) {
+    return is_shared_setting_name(line) ? line.substr(kNodeSettingsLine.size()) : line;
+  }
+  void explain(std::string_view line, const std::string& action) {
+    const bool removed = !lines_.contains(line);
+    const std::string_view name = title_of(line);
     plan_.reasons.push_back(fmt::format("'{}' {} this node's configuration since its last start: {} on all nodes", name,
                                         removed ? "was removed from" : "has changed in", action));
   }
-  void warn(std::string_view name, const std::string& why, const std::string& advice) {
-    const bool removed = !lines_.contains(name);
+  void warn(std::string_view line, const std::string& why, const std::string& advice) {
+    const bool removed = !lines_.contains(line);
+    const std::string_view name = title_of(line);
     plan_.warnings.push_back(
         removed ? fmt::format("The removal of '{}' from this node's configuration is not in force: {}. {}", name, why,
                               advice)
@@ -94,17 +100,24 @@ class ConfigPlanner {
   }
 
   void plan_setting(const Directive& directive) {
-    const std::string wanted = value_of(directive.name, directive.text);
-    const std::string present = store_.setting(directive.stored_name()).value_or(std::string(directive.text));
-    const bool given = lines_.contains(directive.name);
-    if (wanted == present || (!given && !changed(directive.name))) return;
+    const std::string line = line_name(directive);
+    const bool is_shared = is_shared_setting_name(line);
+    const std::optional<std::string> stored = store_.setting(is_shared ? line : directive.stored_name());
+    if (is_shared && stored.value_or("").empty()) return;  // each node uses its own line
+    const std::string wanted = value_of(line, directive.text);
+    const std::string present(is_shared ? shared_setting_value(*stored) : stored ? *stored : directive.text);
+    const bool given = lines_.contains(line);
+    if (wanted == present || (!given && !changed(line))) return;
     // Removing a line from the configuration resets the setting to its default, unless CONFIG SET has since changed it.
-    const bool applies = changed(directive.name) && (given || previous_->has(directive.name, present));
+    const bool applies = changed(line) && (given || previous_->has(line, present));
     if (applies && !directive.is(Directive::kImmutable)) {
-      explain(directive.name, "setting it to " + wanted);
-      return set(directive.stored_name(), wanted);
+      explain(line, given || !is_shared ? "setting it to " + wanted : "removing its stored value");
+      // With the time 0, the value makes no other node less durable than its own configuration does.
+      return is_shared ? set(line, given ? shared_setting_record(wanted, 0) : "")
+                       : set(directive.stored_name(), wanted);
     }
-    warn(directive.name, "the cluster has " + (present.empty() ? "none" : present), how_to_set(directive, wanted));
+    if (weakens_durability(directive, present, wanted)) return;  // this node does not use the stored value
+    warn(line, "the cluster has " + (present.empty() ? "none" : present), how_to_set(directive, wanted));
   }
 
   // Plans the change for the requirepass line. Returns true if the plan sets requirepass, which replaces the passwords

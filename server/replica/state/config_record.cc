@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -23,12 +23,16 @@ ConfigLines user_lines(std::span<const local::AclLine> acl_file) {
   return lines;
 }
 
+std::string line_name(const Directive& directive) {
+  if (directive.is(Directive::kCluster)) return std::string(directive.name);
+  return can_be_shared(directive) ? shared_setting_name(directive) : "";
+}
+
 ConfigLines replicated_lines(const Settings& settings) {
-  ConfigLines lines;
+  ConfigLines lines{{std::string(kNodeSettingsLine), ""}};
   for (const Directive& directive : all_directives()) {
-    if (directive.is(Directive::kCluster) && settings.given(directive.name)) {
-      lines.emplace(directive.name, *settings.find(directive.name));
-    }
+    const std::string* const value = settings.configured(directive.name);
+    if (value != nullptr && !line_name(directive).empty()) lines.emplace(line_name(directive), *value);
   }
   for (const std::string& user : settings.values().users) {
     const std::size_t space = std::min(user.find(' '), user.size());
@@ -68,8 +72,16 @@ bool ConfigRecord::has(std::string_view name, std::string_view value) const {
 }
 
 bool ConfigRecord::differs(std::string_view name, const ConfigLines& lines) const {
+  if (is_shared_setting_name(name) && !digests_.contains(kNodeSettingsLine)) return false;
   const auto line = lines.find(name);
   return line == lines.end() ? digests_.contains(name) : !has(name, line->second);
+}
+
+bool ConfigRecord::differs_for_cluster(const ConfigLines& lines) const {
+  const auto has_changed = [&](const auto& line) {
+    return !is_shared_setting_name(line.first) && differs(line.first, lines);
+  };
+  return std::ranges::any_of(lines, has_changed) || std::ranges::any_of(digests_, has_changed);
 }
 
 }  // namespace redraft::replica

@@ -8,14 +8,21 @@
 #include <string_view>
 
 #include "server/replica/settings/settings.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/acl_file.h"
 
 namespace redraft::replica {
 
-// The cluster-wide settings and users in a node's own configuration. The map takes a directive's name to its canonical
-// value, and "user NAME" to that user's rules with hashed passwords. Directives that are not configured are absent.
+// The lines of a node's own configuration for which the cluster can store a value. The map takes the `line_name` of
+// a directive to its canonical value, and "user NAME" to that user's rules with hashed passwords. Directives that are
+// not configured are absent.
 using ConfigLines = std::map<std::string, std::string, std::less<>>;
 inline constexpr std::string_view kUserLinePrefix = "user ";
+// This line says that a record has the node settings too, which those of earlier releases lack.
+inline constexpr std::string_view kNodeSettingsLine = "all-nodes:";
+
+// Returns the name of a directive in ConfigLines, or an empty string if the cluster stores no value for it.
+[[nodiscard]] std::string line_name(const Directive& directive);
 
 [[nodiscard]] ConfigLines user_lines(std::span<const local::AclLine> acl_file);
 // Returns the cluster-wide settings and users in `settings`. Call it after read_own_users has read the ACL file.
@@ -36,6 +43,8 @@ class ConfigRecord {
   [[nodiscard]] bool has(std::string_view name, std::string_view value) const;
   // Returns true if the line `name` was added, edited or removed in `lines`, compared with this record.
   [[nodiscard]] bool differs(std::string_view name, const ConfigLines& lines) const;
+  // Returns true if that holds for a cluster setting or a user.
+  [[nodiscard]] bool differs_for_cluster(const ConfigLines& lines) const;
   friend bool operator==(const ConfigRecord&, const ConfigRecord&) = default;
 
  private:
