@@ -221,7 +221,8 @@ Status recover_cluster(const Arguments& arguments, Console& console) {
       "that were never acknowledged may appear.",
       best));
   if (!confirmed) return confirmed;
-  const Result<std::string> recovered = survivors.recover(*files, !arguments.has("--detached"));
+  const Result<std::string> recovered =
+      survivors.recover(*files, arguments.has("--detached") ? replica::Takeover::kNone : replica::Takeover::kOfShard);
   if (!recovered) return file_error(recovered.error(), console);
   console.print(*recovered);
   console.note(fmt::format("Start this node, and the others with empty data directories. A shard {}",

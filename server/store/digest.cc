@@ -66,16 +66,19 @@ std::string Store::digest(Breather& breather, bool with_replies) const {
   for (std::uint32_t db = 0; db < database_count(); ++db) {
     for_each_key(db, breather, [&](const Key& key) { digest.add(describe(db, key, true, breather)); });
   }
-  digest.add(describe_rest(with_replies));
+  digest.add(describe_rest(with_replies, /*with_origin=*/false));
   return digest.hex();
 }
 
-std::string Store::describe_rest(bool with_replies) const {
+// A restore or a recovery records the groups that it replaces, and empties the records of node settings. DEBUG DIGEST
+// leaves that origin out, so that a copy has the digest of its source. The audit must count it, as all releases do.
+std::string Store::describe_rest(bool with_replies, bool with_origin) const {
   std::string rest;
   waiters_.encode(rest, false);
   scripts_.encode(rest);
   for (const auto& [name, value] : settings_) {
-    if (name == kMemoryBudget) continue;
+    const bool is_origin = name.ends_with("replaced-groups") || (name.starts_with("all-nodes:") && value.empty());
+    if (name == kMemoryBudget || (is_origin && !with_origin)) continue;
     put_bytes(rest, name);
     put_bytes(rest, value);
   }
@@ -97,7 +100,7 @@ std::string Store::describe_rest(bool with_replies) const {
 
 std::string Store::digest_of_rest(std::string_view more, bool with_replies) const {
   Digest digest;
-  digest.add(describe_rest(with_replies));
+  digest.add(describe_rest(with_replies, /*with_origin=*/true));
   digest.add(more);
   if (change_history_.is_replicated()) digest.add(change_history_.summary());
   if (!session_table_.empty()) digest.add(session_table_.encode(false));

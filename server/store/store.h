@@ -459,7 +459,7 @@ class Store {
                     const std::function<void(const Key&)>& visit) const;
   LongString& lengthen(std::uint32_t db, std::string_view name, std::string_view present, std::uint64_t deadline_ms);
   void free_database(Database& database, std::size_t& elements);
-  [[nodiscard]] std::string describe_rest(bool with_replies) const;
+  [[nodiscard]] std::string describe_rest(bool with_replies, bool with_origin) const;
   void write_store_record();
   void write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf);
   void walk_leaves(std::size_t bytes);

@@ -107,7 +107,7 @@ int recover(FileSystem& files, const std::vector<std::string>& paths, bool confi
     return static_cast<int>(ExitStatus::kClean);
   }
   if (survivors.best != 0) return static_cast<int>(ExitStatus::kConfiguration);
-  const Result<std::string> recovered = survivors.recover(files, false);
+  const Result<std::string> recovered = survivors.recover(files, replica::Takeover::kOfCluster);
   if (!recovered) return refuse(recovered.error());
   print(*recovered);
   return static_cast<int>(ExitStatus::kClean);
@@ -153,7 +153,7 @@ Status Survivors::compare(FileSystem& files, const std::function<void(std::strin
   return check_comparable(paths, reports);
 }
 
-Result<std::string> Survivors::recover(FileSystem& files, bool reattaches) const {
+Result<std::string> Survivors::recover(FileSystem& files, replica::Takeover takeover) const {
   ensure(best == 0 && reports.size() == paths.size(), "only the most recent of the compared directories is recovered");
   std::string decision = "Recovery from a permanent loss of quorum (--recover). Directories compared:\n";
   for (std::size_t i = 0; i < paths.size(); ++i) decision += "  " + summary(paths[i], reports[i]) + "\n";
@@ -168,7 +168,7 @@ Result<std::string> Survivors::recover(FileSystem& files, bool reattaches) const
   decision += former.line();
   const replica::NewNames names = names_of_successor(former.id, std::nullopt);
   const DirectoryOwner owner(paths[0]);
-  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, names, reattaches);
+  const Result<std::string> cluster = replica::force_new_cluster(files, paths[0], decision, names, takeover);
   const Status owned = owner.chown_new_files();
   if (!cluster || !owned) return cluster ? owned.error() : cluster.error();
   return fmt::format("{0} is now the only node of the new cluster {1}. The recovery is recorded in {0}/recovery.txt",
@@ -178,7 +178,7 @@ Result<std::string> Survivors::recover(FileSystem& files, bool reattaches) const
 Result<std::string> recover_own_directory(FileSystem& files, const std::string& path) {
   Survivors survivors{{path}};
   if (const Status compared = survivors.compare(files, [](std::string_view) {}); !compared) return compared.error();
-  return survivors.recover(files, true);
+  return survivors.recover(files, replica::Takeover::kOfShard);
 }
 
 // The identity goes last. Until then, a crash leaves a member that has lost its log, and the request can be repeated.

@@ -30,8 +30,7 @@ struct Survivors {
   // Reads the directories, and changes nothing. `print_line` gets a summary of each.
   [[nodiscard]] Status compare(FileSystem& files, const std::function<void(std::string_view)>& print_line);
   // Makes the first directory, which must be the best, the only node of a new cluster. Returns a sentence about it.
-  // With `reattaches`, a shard takes its place among the other shards again when it starts.
-  [[nodiscard]] Result<std::string> recover(FileSystem& files, bool reattaches) const;
+  [[nodiscard]] Result<std::string> recover(FileSystem& files, replica::Takeover takeover) const;
 };
 
 // The two changes of CLUSTER RECOVER, which a node makes while it restarts. Both return a sentence about the result.

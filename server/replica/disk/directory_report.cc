@@ -17,6 +17,7 @@
 #include "server/replica/state/copy_marks.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/map_changes.h"
+#include "server/replica/state/replaced_groups.h"
 #include "snapshot/snapshot_directory.h"
 #include "wal/inspect.h"
 
@@ -282,20 +283,26 @@ Status append_configuration(FileSystem& files, wal::DataDirectory& data, Directo
   return file.write(state);
 }
 
-// Appends an entry with the marks of the copy `group` after the entry `last`. Below feature level 3 there are no
-// shards.
+// Appends an entry with the marks of the copy after the entry `last`. Below feature level 3 there are no shards.
 Status append_marks(FileSystem& files, wal::DataDirectory& data, const DirectoryReport& last,
-                    const wal::Identity& identity, const CopyMarks& marks) {
-  if (last.feature_level < commands::kThirdLevel) return Done{};
+                    const wal::Identity& identity, const CopyMarks& marks, std::string_view replaced) {
+  PayloadWriter writer;
+  const std::string group(identity.cluster_id.begin(), identity.cluster_id.end());
+  for (const std::string& note : marks.notes(group)) {
+    const std::string change = encode_map_change(map_change::NoteMet{note});
+    if (last.feature_level >= commands::kThirdLevel) {
+      writer.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
+    }
+  }
+  if (!replaced.empty()) {
+    writer.add({.id = commands::CommandId::kSetSetting},
+               std::array<std::string_view, 3>{"0", kGroupsToReplace, replaced});
+  }
+  if (writer.empty()) return Done{};
   Result<std::string> directory = data.log_directory();
   if (!directory) return directory.error();
   auto log = wal::Log::open(files, *directory, {.salt_seed = identity.incarnation + 1}, [](const wal::RecordView&) {});
   if (!log) return log.error();
-  PayloadWriter writer;
-  for (const std::string& note : marks.notes(std::string(identity.cluster_id.begin(), identity.cluster_id.end()))) {
-    const std::string change = encode_map_change(map_change::NoteMet{note});
-    writer.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
-  }
   const SharedBytes payload = writer.finish({.feature_level = last.feature_level, .seed = identity.incarnation});
   const std::uint32_t crc = crc32c(payload.view());
   std::string header(raft::kEntryHeaderSize, '\0');
@@ -326,7 +333,7 @@ Status dump_directory(FileSystem& files, const std::string& path, const std::fun
 }
 
 Result<std::string> force_new_cluster(FileSystem& files, const std::string& path, const std::string& decision,
-                                      const NewNames& random, bool reattaches) {
+                                      const NewNames& random, Takeover takeover) {
   Result<DirectoryReport> report = report_directory(files, path);
   if (!report) return report.error();
   if (!report->identity) return Error{ErrorCode::kCorrupt, path + ": the identity file is missing or corrupt"};
@@ -335,6 +342,10 @@ Result<std::string> force_new_cluster(FileSystem& files, const std::string& path
   }
   Result<wal::DataDirectory> data = wal::DataDirectory::open(files, path);
   if (!data) return data.error();
+  // A lone member leaves nobody behind. An interrupted recovery has already written the configuration of a new group.
+  const std::string former = to_hex(report->identity->cluster_id);
+  const bool has_others = report->configuration.members().size() > 1 || report->configuration.cluster_id() != former;
+  const std::string replaced = has_others && takeover != Takeover::kNone ? former + " " : "";
   wal::Identity identity = *data->identity();
   assign_new_identity(identity, random);
   raft::Member self;
@@ -345,7 +356,8 @@ Result<std::string> force_new_cluster(FileSystem& files, const std::string& path
   const std::string cluster = to_hex(identity.cluster_id);
   const raft::Configuration alone(cluster, {self}, report->configuration.highest_id());
   Status done = append_configuration(files, *data, *report, alone, identity.incarnation);
-  if (done) done = append_marks(files, *data, *report, identity, {.recovered = true, .returns = reattaches});
+  const CopyMarks marks{.recovered = true, .returns = takeover == Takeover::kOfShard};
+  if (done) done = append_marks(files, *data, *report, identity, marks, replaced);
   if (done) {
     Result<RepairMark> mark = RepairMark::open(files, data->group_path());
     if (!mark) return mark.error();

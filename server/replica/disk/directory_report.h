@@ -41,12 +41,18 @@ struct DirectoryReport {
 [[nodiscard]] Status dump_directory(FileSystem& files, const std::string& path,
                                     const std::function<void(std::string_view)>& line);
 
+// Whose place a recovered group takes when it starts.
+enum class Takeover : std::uint8_t {
+  kNone,
+  kOfCluster,  // that of its former group, unless the cluster has several shards
+  kOfShard,    // that of its former group, also among other shards
+};
+
 // For a cluster that has lost its majority for good: makes the node of `path` the only member of a cluster of its own,
 // with all entries that its log holds, committed or not. `decision` is kept in D/recovery.txt. May be repeated after
 // a crash. `random` names the new cluster and incarnation. Returns the new cluster's id in hex.
-// With `reattaches`, a shard takes its place among the other shards again when it starts.
 [[nodiscard]] Result<std::string> force_new_cluster(FileSystem& files, const std::string& path,
                                                     const std::string& decision, const NewNames& random,
-                                                    bool reattaches = false);
+                                                    Takeover takeover = Takeover::kNone);
 
 }  // namespace redraft::replica

@@ -50,7 +50,8 @@ class NewCluster {
  private:
   void remove_all();
   NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random, raft::NodeId node);
-  [[nodiscard]] raft::Configuration replacement_for(std::string_view old_configuration) const;
+  [[nodiscard]] raft::Configuration replacement_for(std::string_view old_configuration);
+  [[nodiscard]] Status add_own_settings();
   [[nodiscard]] Status open_log();
   [[nodiscard]] Status write_entries();
 
@@ -63,6 +64,8 @@ class NewCluster {
   raft::LogIndex last_index_;
   raft::Term last_term_;
   std::uint8_t snapshot_level_ = 0;
+  std::uint64_t snapshot_clock_ms_ = 0;
+  std::string former_group_;  // in hex, if it had several members
   SharedBytes last_command_;  // the payload of the newest entry with commands
   bool finished_ = false;
 };

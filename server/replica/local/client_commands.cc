@@ -5,6 +5,7 @@
 #include "server/commands/table/connection.h"
 #include "server/replica/local/client_filter.h"
 #include "server/replica/local/handlers.h"
+#include "server/replica/state/replaced_groups.h"
 #include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica::local {
@@ -98,7 +99,11 @@ void client_id(LocalContext& context) {
 
 // The token of a lock that its last write took (docs/develop/locks.md).
 void client_lastindex(LocalContext& context) {
-  context.reply.integer(static_cast<std::int64_t>(context.session.writes.last_token));
+  const std::uint64_t token = context.session.writes.last_token;
+  const std::uint64_t offset = token_offset(context.actions.cluster_setting(kReplacedGroups).value_or(""));
+  // Below level 5, the next leader may run a release that adds nothing.
+  const bool adds = token != 0 && offset != 0 && context.actions.view().applied_level >= commands::kFifthLevel;
+  context.reply.integer(static_cast<std::int64_t>(adds ? token + offset : token));
 }
 
 void client_getname(LocalContext& context) {

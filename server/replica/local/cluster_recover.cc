@@ -34,7 +34,8 @@ void cluster_recover(LocalContext& context) {
   if (view.members.empty() || view.joining || view.removed || context.arguments[3] != to_hex(view.cluster_id)) {
     return context.reply.error("ERR This node is not a member of that group");
   }
-  if (view.leader != 0) return context.reply.error("ERR The group has a leader");
+  const bool is_superseded = view.fence_state == "superseded" && argument_is(context, 2, "discard");
+  if (view.leader != 0 && !is_superseded) return context.reply.error("ERR The group has a leader");
   if (view.stopping) return context.reply.error("TRYAGAIN This node is shutting down");
   if (chooses) return context.reply.bulk(context.actions.choose_survivor(context.arguments[4]));
   context.actions.warn(keeps ? "CLUSTER RECOVER: restarting as the only member of a new group. Acknowledged writes "

@@ -19,7 +19,9 @@ void Fence::load(std::string group) {
   std::string cause;
   if (!(words >> named) || named != group_) return;
   words >> cause >> record_.cluster >> record_.shard;
-  record_.cause = cause == "superseded" ? Cause::kSuperseded : Cause::kDisplaced;
+  record_.cause = cause == "superseded"  ? Cause::kSuperseded
+                  : cause == "overruled" ? Cause::kOverruled
+                                         : Cause::kDisplaced;
   host_.log(LogLevel::kWarning, explanation());
 }
 
@@ -47,6 +49,7 @@ void Fence::save(const std::string& text) {
 
 std::string_view Fence::state() const {
   if (!raised()) return refuses_data() ? "reattaching" : "";
+  if (record_.cause == Cause::kOverruled) return "overruled";
   return record_.cause == Cause::kDisplaced ? "displaced" : "superseded";
 }
 
@@ -58,6 +61,16 @@ std::string Fence::explanation() const {
         "shards "
         "must be running, and must reach its peer port",
         reattaching_, obstacle_.empty() ? "" : ": ", obstacle_);
+  }
+  if (record_.cause == Cause::kOverruled) {
+    return "This node was recovered or restored, but does not serve, because its former group still has a leader. Stop "
+           "this node, empty its data directory, and let it join that group again. To keep this node instead, stop "
+           "that group and this node, and delete the file 'fenced' in its data directory";
+  }
+  if (record_.cause == Cause::kSuperseded && record_.shard == 0) {
+    return "The group of this node has stopped serving, because a recovered or restored group has replaced it. Writes "
+           "that only this group has are not in the cluster. Stop its nodes, and empty their data directories before "
+           "they join the new group. After a recovery, redraft-admin recover does that when it is run again";
   }
   if (record_.cause == Cause::kSuperseded) {
     return fmt::format(

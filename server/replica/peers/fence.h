@@ -17,11 +17,12 @@ class Fence {
   enum class Cause : std::uint8_t {
     kNone,
     kDisplaced,   // the group was bootstrapped at the address of a node of another cluster
-    kSuperseded,  // a later copy of this shard has been reattached
+    kSuperseded,  // a later copy of this group has taken its place
+    kOverruled,   // this group was to replace another one, which still has a leader
   };
   struct Record {
     Cause cause = Cause::kNone;
-    // The cluster and the shard whose place it is. Both are 0 if only the members of one group have claimed it.
+    // The cluster and the shard whose place it is. Both are 0 if only the members of one group are concerned.
     std::uint64_t cluster = 0;
     std::uint32_t shard = 0;
   };

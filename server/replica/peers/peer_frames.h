@@ -42,6 +42,7 @@ enum FrameKind : char {
 // The values of Handshake::group other than 0. Older releases ignore the field.
 inline constexpr std::uint64_t kShardLinkPurpose = 1;  // the link is one between shards
 inline constexpr std::uint64_t kMeetPurpose = 2;       // it becomes one if the peer belongs to another group
+inline constexpr std::uint64_t kServingLeader = 3;     // within a group, with the proof: the sender serves as leader
 
 // The reason for refusing a node of another group that runs an older release.
 inline constexpr std::string_view kPeerLacksShards = "belongs to another cluster, and its release has no shards";

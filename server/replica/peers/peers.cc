@@ -411,6 +411,12 @@ Peers::View Peers::view(std::uint64_t node) const {
   return view;
 }
 
+bool Peers::has_heard_from(std::uint64_t node, std::uint64_t since_us) const {
+  return std::ranges::any_of(table_.links, [&](const auto& one) {
+    return one.second.ready && one.second.node == node && one.second.heard_us >= since_us;
+  });
+}
+
 std::uint16_t Peers::tls_port_of(std::uint64_t node) const {
   const Values& values = settings_.values();
   if (node == identity_.node_id) {

@@ -118,6 +118,9 @@ class Peers {
   // The same for a report of IdentityCheck, which receives those of the other members.
   void send_identity_report(std::uint64_t node, std::string_view report);
   void on_identity_report(std::function<void(std::string_view)> receive) { identity_reported_ = std::move(receive); }
+  // How this node's group stands to another group, which is named by its id in hex (state/replaced_groups.h).
+  enum class Relation : std::uint8_t { kUnrelated, kAboutToReplace, kHasReplaced };
+  void set_relations(std::function<Relation(std::string_view)> relation_to) { relation_to_ = std::move(relation_to); }
 
   [[nodiscard]] Bootstrap& bootstrap() { return bootstrap_; }
   [[nodiscard]] Fence& fence() { return fence_; }
@@ -147,6 +150,8 @@ class Peers {
     std::uint64_t status_us = 0;               // when `status` arrived
   };
   [[nodiscard]] View view(std::uint64_t node) const;
+  // Returns true if an open link has brought a frame from this member at that time or later.
+  [[nodiscard]] bool has_heard_from(std::uint64_t node, std::uint64_t since_us) const;
   // Returns the port at which clients reach `node` by TLS, or 0 if it has none or has not reported it yet.
   [[nodiscard]] std::uint16_t tls_port_of(std::uint64_t node) const;
   // Returns the number of unsent bytes on the bulk link to `node`, by which senders limit how much they queue.
@@ -168,6 +173,7 @@ class Peers {
   void receive_hello(PeerLink& link, std::string_view bytes);
   [[nodiscard]] bool is_at_place_of_member(const PeerLink& link) const;
   void note_mismatch(const PeerLink& link, std::string_view reason);
+  void receive_claim(const PeerLink& link, bool is_from_leader);
   void receive_proof(PeerLink& link, std::string_view bytes, Time now);
   void receive_cluster(PeerLink& link, std::string_view bytes);
   void receive_message(PeerLink& link, const SharedBytes& frame);
@@ -180,6 +186,7 @@ class Peers {
   void refuse(PeerLink& link, Refusal why, const std::string& reason);
   [[nodiscard]] std::string proof_of(const std::string& to_nonce, const std::string& from_nonce,
                                      std::uint64_t node) const;
+  [[nodiscard]] std::string proof_of_replacement(const std::string& nonce, const std::string& replaced_group) const;
   [[nodiscard]] std::string sign(const std::string& text) const;
 
   // shard_handshake.cc
@@ -204,6 +211,7 @@ class Peers {
   Fence fence_{host_, settings_};
   Mismatches mismatches_{host_};
   std::function<void(std::string_view)> identity_reported_;
+  std::function<Relation(std::string_view)> relation_to_ = [](std::string_view) { return Relation::kUnrelated; };
   raft::LeaderStatus leader_status_{raft::Role::kFollower, {}, {}};
   raft::WireFrame frame_;  // reused by every send
 };

@@ -16,6 +16,13 @@
 // The handshake of a new link, in which both nodes prove the cluster's secret, and the refusal of a link.
 
 namespace redraft::replica {
+namespace {
+
+bool is_same_proof(const std::string& proof, const std::string& expected) {
+  return proof.size() == expected.size() && CRYPTO_memcmp(proof.data(), expected.data(), expected.size()) == 0;
+}
+
+}  // namespace
 
 void Peers::send_handshake(PeerLink& link, bool with_proof) {
   raft::Handshake own;
@@ -32,6 +39,10 @@ void Peers::send_handshake(PeerLink& link, bool with_proof) {
   if (with_proof) {
     own.proof =
         link.between_shards ? shard_proof(link, true) : proof_of(link.peer_nonce, link.nonce, identity_.node_id);
+    const bool serves = leader_status_.role == raft::Role::kLeader && !fence_.in_doubt() && !fence_.raised();
+    if (serves && own.group.value == 0) own.group = raft::GroupId{kServingLeader};
+  } else if (link.dialled_node == 0 && relation_to_(link.peer.cluster_id) == Relation::kHasReplaced) {
+    own.proof = proof_of_replacement(link.peer_nonce, link.peer.cluster_id);
   }
   Frame frame;
   frame.header.push_back(with_proof ? kProof : (link.lane == Lane::kControl ? kHelloControl : kHelloBulk));
@@ -45,6 +56,10 @@ std::string Peers::proof_of(const std::string& to_nonce, const std::string& from
   text += from_nonce;
   append_little<std::uint64_t>(text, node);
   return sign(text);
+}
+
+std::string Peers::proof_of_replacement(const std::string& nonce, const std::string& replaced_group) const {
+  return sign("redraft-replaced-1" + nonce + replaced_group);
 }
 
 std::string Peers::sign(const std::string& text) const {
@@ -67,6 +82,13 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
   if (const std::string reason = admission_.check_handshake(link.peer); !reason.empty()) {
     // Answer before closing, so that the node that dialled can see the mismatch in this node's handshake.
     if (link.dialled_node == 0) send_handshake(link, false);
+    // Only the address of a member counts, so a copy that runs elsewhere stops nobody.
+    const bool has_dialled_member = link.dialled_node != 0 && link.dialled_node < kContactBase;
+    if (has_dialled_member &&
+        is_same_proof(link.peer.proof, proof_of_replacement(link.nonce, cluster_hex(identity_)))) {
+      fence_.raise({Fence::Cause::kSuperseded});
+      return refuse(link, "belongs to the group that has replaced this one");
+    }
     if (!is_at_place_of_member(link)) return refuse(link, reason);
     // The node that dialled still proves the secret, so that the other one can trust its claim to that address.
     if (link.dialled_node == 0) return log_refusal(link, reason);
@@ -101,6 +123,22 @@ void Peers::note_mismatch(const PeerLink& link, std::string_view reason) {
   if (address) mismatches_.note({0, 0, host_and_port(address->host, address->port), std::string(reason)});
 }
 
+// Handles an authenticated node of another group that expects a member of its own at this node's address.
+void Peers::receive_claim(const PeerLink& link, bool is_from_leader) {
+  const std::optional<MemberAddress> address = parse_member_address(link.peer.address);
+  switch (relation_to_(link.peer.cluster_id)) {
+    case Relation::kUnrelated:
+      return mismatches_.note_claim({});
+    case Relation::kAboutToReplace:
+      if (is_from_leader) fence_.raise({Fence::Cause::kOverruled});
+      return;
+    case Relation::kHasReplaced:  // an earlier release does not understand that it was replaced
+      if (!address) return;
+      return mismatches_.note({0, 0, host_and_port(address->host, address->port),
+                               "is in a group that this one has replaced, and may still serve its old data"});
+  }
+}
+
 void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
   Result<raft::Handshake> peer = raft::decode_handshake(bytes);
   if (!peer || link.peer_nonce.empty() || peer->nonce != link.peer_nonce || peer->node != link.peer.node ||
@@ -109,8 +147,7 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
   }
   const std::string expected =
       link.between_shards ? shard_proof(link, false) : proof_of(link.nonce, link.peer_nonce, peer->node.value);
-  if (peer->proof.size() != expected.size() ||
-      CRYPTO_memcmp(peer->proof.data(), expected.data(), expected.size()) != 0) {
+  if (!is_same_proof(peer->proof, expected)) {
     if (link.between_shards) shard_links_.link_unproven(link.dialled_node);
     return refuse(link, std::string(Mismatches::kOtherSecret));
   }
@@ -119,7 +156,7 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
     return shard_link_ready(link);
   }
   if (const std::string reason = admission_.check_handshake(*peer); !reason.empty()) {
-    if (link.dialled_node == 0 && is_at_place_of_member(link)) mismatches_.note_claim({});
+    if (link.dialled_node == 0 && is_at_place_of_member(link)) receive_claim(link, peer->group.value == kServingLeader);
     return refuse(link, reason);
   }
   link.proven = true;

@@ -10,6 +10,7 @@
 #include "server/replica/state/call_reply.h"
 #include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
+#include "server/replica/state/replaced_groups.h"
 #include "server/replica/state/replies.h"
 #include "server/search/registry.h"
 
@@ -20,6 +21,12 @@ namespace {
 constexpr std::string_view kCatalogRecord = "catalog";
 // The first argument of a change that no client has requested, such as a new group's initial users and settings.
 constexpr std::string_view kOwnRequester = "0";
+
+std::vector<std::string> shared_record_names() {
+  std::vector<std::string> names{std::string(kReplacedGroups)};
+  for (const Directive& directive : all_directives()) names.push_back(shared_setting_name(directive));
+  return names;
+}
 
 struct AdoptedCatalog {
   CatalogVersion version = {};
@@ -95,13 +102,16 @@ CatalogVersion CatalogVersion::adopted(const store::Store& store) {
 Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with_scripts) {
   Catalog catalog{.version = std::move(version)};
   for (const Directive& directive : all_directives()) {
-    const std::string shared = shared_setting_name(directive);
-    if (std::optional<std::string> record = store.setting(shared)) catalog.settings.emplace_back(shared, *record);
     if (!belongs_to_catalog(directive)) continue;
     const std::optional<std::string> value = store.setting(directive.stored_name());
     if (!value && !directive.search_record.empty()) continue;
     // A cluster that an earlier release has created lacks the newer settings, and uses their defaults.
     catalog.settings.emplace_back(directive.stored_name(), value.value_or(std::string(directive.text)));
+  }
+  for (const std::string& name : shared_record_names()) {
+    if (const std::string record = store.setting(name).value_or(""); !record.empty()) {
+      catalog.settings.emplace_back(name, record);
+    }
   }
   for (const auto& [name, user] : store.users()) catalog.users.push_back({name, user.id, user.rules});
   if (!with_scripts) return catalog;
@@ -121,12 +131,12 @@ Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& sto
   for (const auto& [name, value] : catalog->settings) {
     if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
   }
-  // A group that joins gives up the settings that only its own nodes have shared.
-  for (const Directive& directive : all_directives()) {
-    const std::string shared = shared_setting_name(directive);
+  // The records that the catalog lacks were removed, or are from before this group joined.
+  for (const std::string& shared : shared_record_names()) {
     const auto has_name = [&shared](const auto& setting) { return setting.first == shared; };
-    if (store.setting(shared) && std::ranges::none_of(catalog->settings, has_name))
+    if (!store.setting(shared).value_or("").empty() && std::ranges::none_of(catalog->settings, has_name)) {
       catalog->settings.emplace_back(shared, "");
+    }
   }
   const Status valid = check_catalog_users(catalog_user_changes(store, *catalog), commands::kNewestLevel);
   if (!valid) return valid.error();

@@ -82,6 +82,7 @@ std::span<const Scenario> scenarios() {
       {"stuck-key", 3, play_stuck_key, {kScanWaitsForStuckLock}},
       {"cut-leaders", 2, play_cut_leaders, {kNoRelayBetweenLeaders}, with_followers},
       {"stale-copy", 2, play_stale_copy, {}, with_followers},
+      {"returning-majority", 1, play_returning_majority, {}, with_one_shard},
       {"failover", 1, play_failover, {kReplyDroppedUnconfirmed, kReadResentAfterWrite}, with_followers},
       {"sharded-failover", 2, play_failover, {}, with_followers},
       {"failover-with-ids", 2, play_failover, {}, with_write_ids},

@@ -31,6 +31,7 @@ void play_emptied_shard(Stage& stage);
 void play_joining_group(Stage& stage);
 void play_two_copies(Stage& stage);
 void play_stale_copy(Stage& stage);
+void play_returning_majority(Stage& stage);
 
 // scenarios_atomicity.cc
 void play_busy_expiry(Stage& stage);

@@ -144,6 +144,59 @@ void play_two_copies(Stage& stage) {
   stage.require(read.reply.text == "second", "a proxy port does not read from the newest copy: " + describe(read));
 }
 
+// One node of a single group is recovered, and then the other two are back with their data.
+void play_returning_majority(Stage& stage) {
+  enum class Absence : std::uint8_t { kKilled, kPaused, kCutOff, kNone };
+  Shard& group = stage.home();
+  const std::string key = stage.new_key(group);
+  stage.must({"SET", key, "old"});
+  stage.heal();
+  Node& survivor = group.any_node(stage.random);
+  std::vector<Node*> others;
+  for (const auto& node : group.nodes()) {
+    if (node.get() != &survivor) others.push_back(node.get());
+  }
+  const auto write_at = [&](Node* node) {
+    return stage.ask(Address{node}, {{"SET", key, "new"}, {"CLIENT", "LASTINDEX"}});
+  };
+  const auto serves = [&](Node* node) {
+    return succeeded(stage.ask(Address{node}, {{"GET", key}})) || succeeded(stage.ask(Address{node}, {{"INCR", "n"}}));
+  };
+  stage.count_fault(FaultKind::kOldCopy);
+  group.lose();
+  for (Node* node : others) node->start();
+  std::int64_t lost_token = 0;
+  stage.retry(20 * kOneSecond_us, "two nodes of three serve nothing", [&] {
+    for (Node* node : others) lost_token = std::max(lost_token, write_at(node).reply.integer);
+    return lost_token != 0;
+  });
+
+  const auto absence = static_cast<Absence>(stage.random.below(4));
+  for (Node* node : others) {
+    if (absence == Absence::kKilled) node->kill();
+    if (absence == Absence::kPaused) node->pause(/*in_turn=*/false);
+    if (absence == Absence::kCutOff) stage.cut_between(*node, survivor);
+  }
+  stage.recover_alone(survivor, /*reattaches=*/true);
+  if (absence == Absence::kNone) {
+    stage.require(!serves(&survivor), "a recovered node serves although its former group has a leader");
+    stage.wait(kImpostorStops_us);
+    return stage.require(std::ranges::any_of(others, serves), "a mistaken recovery stops a healthy group");
+  }
+  stage.retry(10 * kOneSecond_us, "the recovered node does not serve", [&] { return serves(&survivor); });
+  stage.require(write_at(&survivor).reply.integer > lost_token, "a fencing token is lower than a lost one");
+  stage.wait(3 * kOneSecond_us);
+
+  for (Node* node : others) node->up() ? node->resume() : node->start();
+  stage.cluster.network.heal_all();
+  if (absence == Absence::kCutOff) stage.wait(kImpostorStops_us);
+  for (int i = 0; i < 40; ++i) {
+    stage.require(std::ranges::none_of(others, serves), "the old majority serves beside the recovered node");
+    stage.wait(stage.random.skewed(1'000, 300'000));
+  }
+  stage.require(serves(&survivor), "the old majority stops the recovered node");
+}
+
 // A shard is lost while slots move to it and from it, and is recovered from a node that has missed some of the moves.
 void play_stale_copy(Stage& stage) {
   const std::vector<Shard*> shards = stage.shuffled_shards();

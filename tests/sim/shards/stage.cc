@@ -223,7 +223,8 @@ void Stage::recover_alone(Node& node, bool reattaches) {
   replica::NewNames names{};
   for (std::uint8_t& byte : names) byte = static_cast<std::uint8_t>(random.below(256));
   const Result<std::string> recovered =
-      replica::force_new_cluster(node.files(), "/node", "simulated", names, reattaches);
+      replica::force_new_cluster(node.files(), "/node", "simulated", names,
+                                 reattaches ? replica::Takeover::kOfShard : replica::Takeover::kOfCluster);
   require(recovered.ok(), "a directory cannot be recovered");
   node.start();
   await(10 * kOneSecond_us, "a recovered node does not lead", [&] { return node.leads(); });

@@ -9,6 +9,7 @@
 #include "base/planted.h"
 #include "server/replica/group/group.h"
 #include "server/replica/peers/founding.h"
+#include "server/replica/state/replaced_groups.h"
 
 namespace redraft::replica {
 namespace {
@@ -17,6 +18,9 @@ constexpr std::uint64_t kIdentityReport_us = 1'000'000;
 constexpr std::uint64_t kJustBootstrapped_s = 3600;
 constexpr std::uint64_t kReplaceableAfter_us = 3'000'000;  // a little less than Reattachment waits for a leader
 constexpr std::uint64_t kDoubtMax_us = 500'000;
+constexpr std::uint64_t kSocketsDrained_us = 50'000;
+constexpr std::uint64_t kFormerLeaderDials_us =
+    1'500'000;  // a leader dials a missing member at least twice in this time
 
 // The message in which the members of a group exchange their fence, mismatches and claims.
 struct IdentityReport {
@@ -25,7 +29,7 @@ struct IdentityReport {
   std::vector<Mismatches::Claim> claims = {};         // to the leader
 
   void fields(auto& codec) {
-    codec(store::at_most(fence.cause, Fence::Cause::kSuperseded), fence.cluster, fence.shard, mismatches, claims);
+    codec(store::at_most(fence.cause, Fence::Cause::kOverruled), fence.cluster, fence.shard, mismatches, claims);
   }
 };
 
@@ -35,12 +39,13 @@ IdentityCheck::IdentityCheck(Peers& peers, const ShardMap& map, const MapGossip&
                              const ClusterId& group_id, const Time& now)
     : peers_(peers), map_(map), gossip_(gossip), group_(group), group_id_(group_id), now_(now) {
   peers_.on_identity_report([this](std::string_view bytes) { receive(bytes); });
+  peers_.set_relations([this](std::string_view other) { return relation_to(other); });
 }
 
 void IdentityCheck::turn() {
   Fence& fence = peers_.fence();
   Mismatches& mismatches = peers_.mismatches();
-  if (fence.in_doubt() || map_.attached()) follow_doubt();
+  follow_doubt();
   if ((!fence.raised() && mismatches.all().empty() && !mismatches.claim()) || group_.raft() == nullptr) return;
   // Only a leader is sure to have the group's current state.
   if (mismatches.claim() && (map_.leads() || group_.leader_known())) {
@@ -61,26 +66,61 @@ void IdentityCheck::turn() {
   if (mismatches.consume_news() || newly_fenced || now_.monotonic_us >= report_us_) report();
 }
 
-// A shard that has been without a leader may have been replaced by a copy, so its leader first waits for the map of any
-// other shard. The wait is short, because the other shards may be down.
+// A group that has been without a leader may have been replaced by a copy, so its leader first waits for those who
+// would know. The wait is short, because they may be down.
 void IdentityCheck::follow_doubt() {
   Fence& fence = peers_.fence();
   const std::uint64_t now_us = now_.monotonic_us;
-  if (!map_.attached() || map_.left() || map_.others().empty()) {
-    had_leader_us_.reset();
-    if (map_.leads() || !group_.state().replaying()) fence.set_in_doubt(false);
-    return;
-  }
-  if (!had_leader_us_ || now_us >= *had_leader_us_ + kReplaceableAfter_us) {
-    if (had_leader_us_) fence.set_in_doubt(true);
+  if (had_leader_us_ && now_us >= *had_leader_us_ + kReplaceableAfter_us) {
+    fence.set_in_doubt(true);
     asked_us_ = now_us;
+    fresh_from_us_ = now_us + kSocketsDrained_us;
   }
   if (group_.leading() || group_.leader_known()) had_leader_us_ = now_us;
   if (!fence.in_doubt()) return;
-  if (!map_.leads()) asked_us_ = now_us;
-  const bool is_settled =
-      map_.leads() ? gossip_.answered_us() >= asked_us_ || now_us >= asked_us_ + kDoubtMax_us : group_.leader_known();
-  fence.set_in_doubt(!is_settled);
+  if (!map_.leads()) {
+    asked_us_ = now_us;
+    return fence.set_in_doubt(!group_.leader_known());
+  }
+  const bool is_confirmed = has_answers() || now_us >= asked_us_ + kDoubtMax_us;
+  fence.set_in_doubt(!is_confirmed || !replace_former_groups());
+}
+
+// Any other shard knows of a copy. Without one, the copy itself would answer at the address of a member.
+bool IdentityCheck::has_answers() const {
+  if (map_.attached() && !map_.left() && !map_.others().empty()) return gossip_.answered_us() >= asked_us_;
+  return std::ranges::all_of(group_.raft()->configuration().members(), [this](const raft::Member& member) {
+    return member.id == group_.raft()->id() || peers_.has_heard_from(member.id.value, fresh_from_us_);
+  });
+}
+
+// Gives the leader of a former group the time to dial this node and overrule it, and then records that those groups are
+// replaced. Returns true when this group may serve. Between shards, the map decides instead.
+bool IdentityCheck::replace_former_groups() {
+  const std::string former = stored(kGroupsToReplace);
+  if (former.empty() || peers_.fence().raised()) return true;
+  const bool is_alone = !map_.state().several;
+  if (is_alone && now_.monotonic_us < asked_us_ + kFormerLeaderDials_us) return false;
+  const bool is_logged = std::exchange(replaced_in_term_, group_.raft()->term()) == group_.raft()->term();
+  if (!group_.takes_writes()) return true;  // reads go on with a full disk
+  if (is_logged) return !is_alone;
+  std::vector<std::string> words{"0", std::string(kGroupsToReplace), ""};
+  if (is_alone) words.insert(words.end(), {std::string(kReplacedGroups), stored(kReplacedGroups) + former});
+  group_.log(commands::CommandId::kSetSetting, words);
+  return !is_alone;
+}
+
+Peers::Relation IdentityCheck::relation_to(std::string_view group) const {
+  using enum Peers::Relation;
+  if (group.size() != 2 * group_id_.size()) return kUnrelated;
+  if (stored(kReplacedGroups).find(group) != std::string::npos) return kHasReplaced;
+  if (stored(kGroupsToReplace).find(group) == std::string::npos || map_.state().several) return kUnrelated;
+  return replaced_in_term_.value == 0 ? kAboutToReplace : kHasReplaced;
+}
+
+std::string IdentityCheck::stored(std::string_view setting) const {
+  const store::Store* const store = group_.state().store();
+  return store == nullptr ? "" : store->setting(setting).value_or("");
 }
 
 // A claim may also come from the remains of a cluster that was given up. It therefore stops only a group that empty

@@ -10,8 +10,9 @@
 
 namespace redraft::replica {
 
-// Decides what follows when another cluster claims this group's address, and keeps the group's members informed of its
-// fence and of the mismatches that the leader has found (docs/internals/shard-map.md, "Identity").
+// Decides what follows when another cluster claims this group's address, holds a leader back while its group may have
+// been replaced, and keeps the group's members informed of its fence and of the mismatches that the leader has found
+// (docs/internals/shard-map.md, "Identity").
 class IdentityCheck {
  public:
   // All arguments must outlive this object.
@@ -23,6 +24,10 @@ class IdentityCheck {
 
  private:
   void follow_doubt();
+  [[nodiscard]] bool has_answers() const;
+  [[nodiscard]] bool replace_former_groups();
+  [[nodiscard]] Peers::Relation relation_to(std::string_view group) const;
+  [[nodiscard]] std::string stored(std::string_view setting) const;
   void judge(const Mismatches::Claim& claim);
   [[nodiscard]] bool was_just_bootstrapped() const;
   [[nodiscard]] bool has_joined(std::uint64_t cluster) const;
@@ -35,8 +40,10 @@ class IdentityCheck {
   Group& group_;
   const ClusterId& group_id_;
   const Time& now_;
-  std::optional<std::uint64_t> had_leader_us_;  // as one of several shards
-  std::uint64_t asked_us_ = 0;                  // when this leader began to wait for another shard's map
+  std::optional<std::uint64_t> had_leader_us_;
+  std::uint64_t asked_us_ = 0;       // when this leader began to wait for answers
+  std::uint64_t fresh_from_us_ = 0;  // a frame that was read earlier may be from before the doubt
+  raft::Term replaced_in_term_;      // in which this leader has ended its wait for the former groups
   bool reported_fence_ = false;
   std::uint64_t report_us_ = 0;  // when the next report is due
 };
