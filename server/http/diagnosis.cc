@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 
@@ -24,6 +25,18 @@ constexpr double kLowDiskSpace_bytes = 256.0 * 1024 * 1024;
 constexpr double kSlowSync_s = 0.1;
 constexpr double kArchiveLate_s = 300;
 constexpr double kCertificateExpiresSoon_s = 7 * 86400;
+
+constexpr auto kWeakSettings = std::to_array<WeakSetting>({
+    {"appendfsync", "a power failure of a majority can lose acknowledged writes"},
+    {"min-replicas-to-write", "writes are accepted with fewer replicas than the configuration asks for"},
+    {"min-replicas-max-lag", "writes are accepted with fewer replicas than the configuration asks for"},
+    {"read-mode", "a read can return old data, with a lease only if the clocks drift too far"},
+    {"maxmemory-policy", "acknowledged keys are evicted when memory is full", true},
+    {"import-mode", "writes see expired keys, and can bring them back", true},
+    {"proxy-pipeline-order", "a pipeline keeps its order only within each shard"},
+    {"proxy-retry-writes", "writes in flight get -INDOUBT when a leader crashes"},
+    {"audit-interval", "a node with diverged data is not detected"},
+});
 
 std::string name_of(const Member& member) {
   return "Node " + member.id + " (" + member.address + ")";
@@ -62,7 +75,9 @@ class Diagnosis {
       check_maxmemory();
       check_search_memory_max();
       check_disk_space();
+      check_settings();
       of_cluster_ = false;
+      check_settings();
       check_lifecycle();
       check_identity();
       check_halt();
@@ -246,6 +261,24 @@ class Diagnosis {
               "The consistency check found that node {} had diverged. The node has replaced its data with a peer's.",
               info_.text("raft_audit_last_differed_node")),
           "Look for memory errors in that machine's kernel log.");
+    }
+  }
+
+  // A value that the operator has configured is a choice, and does not make the cluster unhealthy.
+  void check_settings() {
+    const auto value_in = [this](std::string_view field, std::string_view name) {
+      return info_.find(field) == nullptr ? std::string_view() : info_.find(field)->part(name);
+    };
+    for (const auto& [name, effect, of_cluster] : kWeakSettings) {
+      const std::string_view value = value_in("raft_weak_settings", name);
+      if (value.empty() || of_cluster != of_cluster_) continue;
+      const bool is_configured = value_in("raft_weak_settings_unconfigured", name).empty();
+      add(is_configured ? Severity::kNote : Severity::kWarning,
+          fmt::format("{} runs with '{} {}'{}: {}.", of_cluster ? "The cluster" : "This node", name, value,
+                      is_configured ? "" : ", against its configuration", effect),
+          fmt::format("If that is not intended, {}run CONFIG SET from-config {}.",
+                      is_configured ? "change any such line in the configuration and restart the node, or else " : "",
+                      name));
     }
   }
 
@@ -452,6 +485,10 @@ class Diagnosis {
 };
 
 }  // namespace
+
+std::span<const WeakSetting> weak_settings() {
+  return kWeakSettings;
+}
 
 std::vector<Problem> diagnose(const Observation& observation) {
   return Diagnosis(observation).run();

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <chrono>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/http/history.h"
@@ -25,6 +27,14 @@ struct Problem {
     return severity == Severity::kNote ? "note" : severity == Severity::kWarning ? "warning" : "severe";
   }
 };
+
+// A directive that INFO lists in `raft_weak_settings` if its value weakens a guarantee.
+struct WeakSetting {
+  std::string_view name;
+  std::string_view effect;
+  bool of_cluster = false;
+};
+[[nodiscard]] std::span<const WeakSetting> weak_settings();
 
 // The status of one node. The members of History with the same names explain the fields.
 struct Observation {

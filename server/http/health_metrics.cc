@@ -3,6 +3,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/http/diagnosis.h"
 #include "server/http/health.h"
 #include "server/http/metrics.h"
 
@@ -36,6 +37,11 @@ void add_health_metrics(const Info& info, const std::string& read_error, Exposit
   page.family("redraft_writes_refused", "gauge", "Whether this node refuses writes for this reason.");
   for (const std::string_view reason : {"disk-full", "no-commits", "diverged", "min-replicas", "maxmemory"}) {
     page.sample({{"reason", reason}}, info.text("raft_writes_refused") == reason ? 1 : 0);
+  }
+  page.family("redraft_weak_setting", "gauge", "Whether the value of this setting weakens a guarantee.");
+  const Info::Field* const weak = info.find("raft_weak_settings");
+  for (const WeakSetting& setting : weak_settings()) {
+    page.sample({{"setting", setting.name}}, weak != nullptr && !weak->part(setting.name).empty() ? 1 : 0);
   }
   page.family("redraft_clients_paused", "gauge", "Whether CLIENT PAUSE has paused writes or all commands.");
   page.sample(info.text("paused_actions") == "none" ? 0 : 1);

@@ -37,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has stopped serving, because its place belongs to another group"
-          description: It was bootstrapped at a lost shard's address, or is an old copy. Its server log says what to do.
+          description: It was replaced, or was made while its original still ran. Its server log says what to do.
       - alert: RedraftSlotsUnassigned
         expr: min by (job) (redraft_slots_unassigned) > 0
         for: 1m
@@ -263,6 +263,13 @@ groups:
         annotations:
           summary: The consistency check found a diverged node, which has replaced its data with a peer's
           description: INFO raft names it. Look for memory errors in its machine's kernel log.
+      - alert: RedraftGuaranteeWeakened
+        expr: redraft_weak_setting == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The value of {{ $labels.setting }} on {{ $labels.instance }} weakens a guarantee
+          description: redraft-admin status says how. If that is intended, exclude this setting from the rule.
       - alert: RedraftClientsRefused
         expr: increase(redis_rejected_connections_total[5m]) > 0
         labels: {severity: warning}

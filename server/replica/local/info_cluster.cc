@@ -2,9 +2,11 @@
 #include <array>
 
 #include "server/commands/feature_level.h"
+#include "server/replica/local/handlers.h"
 #include "server/replica/local/info_page.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
+#include "server/replica/settings/shared_setting.h"
 
 // The sections of INFO that Redis does not have, and the section about certificates.
 
@@ -23,6 +25,35 @@ std::string_view shard_state(Actions& actions, const NodeView& view) {
     return member.host == target->host && member.peer_port == target->peer_port;
   });
   return names_own_group ? "none" : "joining";
+}
+
+bool is_less_durable_than_configured(LocalContext& context, std::string_view name) {
+  return weakens_durability(*find_directive(name), setting_text(context, name),
+                            context.actions.settings().configured_or_default(name));
+}
+
+// Returns true if the value in effect weakens a guarantee (docs/start/guarantees.md).
+bool weakens_guarantee(LocalContext& context, std::string_view name) {
+  if (name.starts_with("min-replicas")) {
+    const bool needs_replicas = context.actions.settings().configured_or_default("min-replicas-to-write") != "0";
+    return needs_replicas && is_less_durable_than_configured(context, name);
+  }
+  if (name == "audit-interval") return setting_text(context, name) == "0";
+  if (name == "maxmemory-policy" && setting_text(context, "maxmemory") == "0") return false;
+  return setting_text(context, name) != find_directive(name)->text;
+}
+
+// Returns those settings as name=value,...
+std::string weak_settings(LocalContext& context, bool only_unconfigured) {
+  std::string list;
+  for (const std::string_view name :
+       {"appendfsync", "min-replicas-to-write", "min-replicas-max-lag", "read-mode", "maxmemory-policy", "import-mode",
+        "proxy-pipeline-order", "proxy-retry-writes", "audit-interval"}) {
+    if (!weakens_guarantee(context, name)) continue;
+    if (only_unconfigured && !is_less_durable_than_configured(context, name)) continue;
+    list.append(list.empty() ? "" : ",").append(name).append("=").append(setting_text(context, name));
+  }
+  return list;
 }
 
 }  // namespace
@@ -69,6 +100,8 @@ void Info::raft() {
   constexpr std::array<std::string_view, 6> kRefusals{"no",       "disk-full",    "no-commits",
                                                       "diverged", "min-replicas", "maxmemory"};
   field("raft_writes_refused", kRefusals[static_cast<std::size_t>(view_.write_refusal)]);
+  field("raft_weak_settings", weak_settings(context_, /*only_unconfigured=*/false));
+  field("raft_weak_settings_unconfigured", weak_settings(context_, /*only_unconfigured=*/true));
   number("raft_disk_stalled", view_.disk_stalled ? 1 : 0);
   number("raft_repairing", view_.repairing ? 1 : 0);
   number("raft_stopping", view_.stopping ? 1 : 0);

@@ -117,6 +117,7 @@ class HttpPort(unittest.TestCase):
                  "ShardCutOff": {'redraft_shard_report_age_seconds{shard="2",instance="a"}': "0+60x20",
                                  'redraft_shard_report_age_seconds{shard="2",instance="b"}': "0x20",
                                  'redraft_is_leader{instance="a"}': "1x20"},
+                 "GuaranteeWeakened": {'redraft_weak_setting{setting="appendfsync"}': "1x20"},
                  "SlotsUnassigned": {"redraft_slots_unassigned": "5x20"},
                  "LockHeldTooLong": {"redraft_shard_oldest_lock_seconds": "0+60x20",
                                      "redraft_shard_report_age_seconds": "1x20"},
