@@ -17,12 +17,12 @@ from tls.certificates import Authority
 
 PASSWORD = "secret-of-default"
 # A recipe can start no other program, so none reaches a real service manager or object store.
-UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep", "tr")
+UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep", "tee", "tr")
 # The manual tells once how its tools get certificates and a user, and leaves these options out of the recipes.
 WRAPPERS = {
     "redraft-admin": """[ "$1" != backup ] || set -- --user backup --pass secret-of-backup "$@"
-        set -- -p "$TLS_PORT" --tls $CERTIFICATES "$@\"""",
-    "redis-cli": """case " $* " in
+        if [ "$BARE_PORT" ]; then set -- -p "$BARE_PORT" "$@"; else set -- -p "$TLS_PORT" --tls $CERTIFICATES "$@"; fi""",
+    "redis-cli": """[ "$BARE_PORT" ] || case " $* " in
           *" -s "* | *" --cacert "* | *" -p $REDIS_PORT "*) ;;
           *) set -- -e -c --tls $CERTIFICATES -p "$TLS_PORT" "$@" ;;
         esac""",
@@ -30,21 +30,27 @@ WRAPPERS = {
 
 
 class Machine(Process):
-    """A folder stands for the machine's root directory. The node starts from the packaged redraft.conf."""
+    """A folder stands for the machine's root directory. The node starts from the packaged redraft.conf.
 
-    def __init__(self, cluster):
+    A bare machine gets only a port and small files, instead of TLS and all other features."""
+
+    def __init__(self, cluster, is_bare):
+        self.is_bare = is_bare
         port, self.tls_port, self.proxy_port, self.http_port = free_ports(4)
         self.root = cluster.directory / f"machine-{port}"
         self.configuration = self.root / "etc/redraft/redraft.conf"
         super().__init__(self.root / "var/lib/redraft", port, [SERVER, self.configuration, *cluster.threads])
         (self.root / "tmp").mkdir()
         shutil.copytree(cluster.certificates, self.configuration.parent)
-        self.configure(self.localize((ROOT / "packaging/redraft.conf").read_text()),
-                       self.localize(pages.find("tls.md", "tls-port 6380")).replace("6380", str(self.tls_port)),
-                       f"port {port}", f"proxy-port {self.proxy_port}", f"http-port {self.http_port}", 'logfile ""',
+        self.configure(self.localize((ROOT / "packaging/redraft.conf").read_text()), f"port {port}", 'logfile ""',
+                       "log-segment-size 2mb", "disk-reserve 1mb")
+        if is_bare:
+            return
+        self.configure(self.localize(pages.find("tls.md", "tls-port 6380")).replace("6380", str(self.tls_port)),
+                       f"proxy-port {self.proxy_port}", f"http-port {self.http_port}",
                        f"requirepass {PASSWORD}", "cluster-secret of-the-nodes", "enable-debug-command yes",
                        f"archive-dir {self.root}/archive", "archive-interval 1", "snapshot-tail-entries 1",
-                       "log-segment-size 2mb", "disk-reserve 1mb", "election-timeout 5000")
+                       "election-timeout 5000")
 
     def configure(self, *lines):
         with open(self.configuration, "a") as file:
@@ -84,8 +90,8 @@ class PackagedCluster(Growing):
     def start(self):
         """Recipes start the nodes."""
 
-    def add_machine(self, *configuration):
-        machine = Machine(self)
+    def add_machine(self, *configuration, is_bare=False):
+        machine = Machine(self, is_bare)
         machine.configure(*configuration)
         self.nodes.append(machine)
         return machine
@@ -113,7 +119,8 @@ class PackagedCluster(Growing):
         variables = {**os.environ, "PATH": self.programs, "BASH_ENV": Path(__file__).with_name("stand_ins.bash"),
                      "SERVICE_MANAGER": str(theirs.fileno()), "STORES": self.directory / "stores",
                      "TMPDIR": machine.root / "tmp", "REDISCLI_AUTH": PASSWORD, "CERTIFICATES": certificates,
-                     "TLS_PORT": str(machine.tls_port), **(environment or {})}
+                     "TLS_PORT": str(machine.tls_port), "BARE_PORT": str(machine.port) if machine.is_bare else "",
+                     **(environment or {})}
         keyboard, terminal = (open(fd, "r+b", buffering=0) for fd in pty.openpty())
         keyboard.write(b"y\n")  # the operator agrees if a command asks
         with ours, theirs, keyboard, terminal, tempfile.TemporaryFile() as output, subprocess.Popen(
@@ -139,6 +146,6 @@ class PackagedCluster(Growing):
                     machine.stop()
                 elif request in ("start redraft-server\n", "enable --now redraft-server\n"):
                     machine.start()
-                else:
+                elif request != "daemon-reload\n":
                     raise ValueError(f"no stand-in for systemctl {request}")
                 shell.sendall(b"\n")

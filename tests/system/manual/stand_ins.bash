@@ -2,6 +2,9 @@
 
 sudo() { "$@"; }
 
+# There is no user redraft, so `install -d -o USER -g GROUP DIRECTORY` only creates the directory.
+install() { mkdir -p "${@: -1}"; }
+
 # The test starts or stops the node, and answers when that is done.
 systemctl() {
   echo "$*" >&"$SERVICE_MANAGER"

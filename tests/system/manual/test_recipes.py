@@ -45,7 +45,8 @@ NOT_RUN = {
         "redraft-server proxy": "uses fixed ports; sessions/test_demo.py starts it with these options",
     },
     "deploy.md": {
-        "initial-cluster 1=": "setUpClass configures these directives with its own addresses",
+        **dict.fromkeys(("initial-cluster 1=", "initial-slots none", "bootstrap --nodes", "SET greeting"),
+                        "needs machines without other settings; test_deploy_page.py runs it"),
         "redraft-server@7001": "packages/test_debian.py runs it",
     },
     "errors.md": {"redraft-admin recover": "names a command"},
@@ -141,7 +142,7 @@ class Recipes(unittest.TestCase):
     names = itertools.count()
 
     @classmethod
-    @runs("deploy.md", "sudo systemctl enable --now redraft-server")
+    @runs("deploy.md", "install -d")
     def setUpClass(cls, first_start):
         cls.cluster = cluster = PackagedCluster()
         cls.addClassCleanup(cluster.__exit__, None)
