@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <utility>
 
 #include "server/admin/cluster.h"
@@ -9,6 +10,7 @@
 #include "server/admin/handlers.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
+#include "server/replica/settings/settings_table.h"
 
 namespace redraft::admin {
 namespace {
@@ -54,6 +56,22 @@ class Fence {
   std::vector<std::pair<std::string_view, std::string>> earlier_;
 };
 
+// Besides the cluster settings, which decide the results of commands, an application can notice these.
+constexpr auto kNoticedNodeSettings = std::to_array<std::string_view>(
+    {"notify-keyspace-events", "timeout", "maxclients", "maxmemory-clients", "client-query-buffer-limit",
+     "client-output-buffer-limit", "tracking-table-max-keys", "maxmemory-samples", "lfu-decay-time", "lfu-log-factor",
+     "lazyexpire-nested-arbitrary-keys", "tcp-keepalive"});
+
+std::map<std::string, std::string> settings_in(const resp::Reply& reply) {
+  std::map<std::string, std::string> settings;
+  for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
+    settings[reply.elements[i].text] = reply.elements[i + 1].text;
+  }
+  // The cluster stores only a hash of the password, and the password must not be printed.
+  if (!settings["requirepass"].empty()) settings["requirepass"] = "PASSWORD";
+  return settings;
+}
+
 class Migration {
  public:
   Migration(Cluster cluster, Endpoint source, Console& console)
@@ -63,6 +81,7 @@ class Migration {
   Status follow() {
     Status done = connect_source();
     if (done) done = check_source();
+    if (done) done = name_other_settings();
     if (done) done = start_replication();
     if (done) done = wait_for_dump();
     if (done) done = connect_source();  // it may have closed the idle connection
@@ -151,6 +170,31 @@ class Migration {
     if (by_tls->elements.empty() || (by_tls->elements.back().text == "yes") == wants_tls) return Done{};
     return refusal(wants_tls ? "A source with TLS needs tls-replication yes on all nodes"
                              : "The nodes have tls-replication yes, so name the source with rediss://");
+  }
+
+  // Settings are not copied, because the operator may have chosen other values for the new machines.
+  Status name_other_settings() {
+    const Result<resp::Reply> theirs = redis_->call({"CONFIG", "GET", "*"});
+    const Result<resp::Reply> ours = theirs ? cluster_.call({"CONFIG", "GET", "*"}) : theirs;
+    if (!ours) return with_context("Cannot compare the settings", ours.error());
+    std::map<std::string, std::string> present = settings_in(*ours);
+    Table table{{"SETTING", "REDIS", "CLUSTER"}};
+    Json& json = console_.json().name("different_settings").begin_array();
+    for (const auto& [name, value] : settings_in(*theirs)) {
+      const replica::Directive* const directive = replica::find_directive(name);
+      if (directive == nullptr || directive->name != name || name == "replicaof" || present[name] == value) continue;
+      if (!directive->is(replica::Directive::kCluster) && std::ranges::count(kNoticedNodeSettings, name) == 0) continue;
+      table.push_back({name, value.empty() ? "(none)" : value, present[name].empty() ? "(none)" : present[name]});
+      json.begin_object().name("name").text(name).name("redis").text(value).name("cluster").text(present[name]);
+      json.end_object();
+    }
+    json.end_array();
+    if (table.size() == 1) return Done{};
+    console_.note(
+        "Warning: these settings differ, and are not copied. The application can notice each of them. To "
+        "keep a value, put it into the configuration of all nodes:\n" +
+        format_table(table));
+    return Done{};
   }
 
   // Any node can become the leader, which is the node that connects to the source.

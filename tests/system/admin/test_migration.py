@@ -1,5 +1,6 @@
 """redraft-admin migrate, from a real redis-server."""
 
+import json
 import random
 import subprocess
 import unittest
@@ -77,6 +78,30 @@ class Migration(unittest.TestCase):
             self.assertEqual([line for line in found if line.startswith("(") and "'zset'" not in line], [])
             self.assertEqual(connection.ask("SET", "k", "v"), b"OK")
             self.assertEqual(connection.ask("CONFIG", "GET", "masterauth")[1], b"")
+
+    def test_the_settings_that_an_application_can_notice_are_named(self):
+        self.start(1)
+        changed = {"maxmemory": "500000000", "maxmemory-policy": "allkeys-lfu", "notify-keyspace-events": "xE",
+                   "timeout": "900", "proto-max-bulk-len": "2000000", "stream-node-max-entries": "7"}
+        self.source.ask("CONFIG", "SET", "hz", 20, "requirepass", "old-secret",
+                        *(word for pair in changed.items() for word in pair))
+
+        def migrate(*options):
+            done = subprocess.run(command(("migrate", "--no-cutover", f"redis://:old-secret@{self.address}", *options),
+                                          self.cluster.nodes[0]),
+                                  capture_output=True, text=True, timeout=LIMIT_S, check=True)
+            self.assertNotIn("old-secret", done.stdout + done.stderr)
+            return done
+
+        def named():
+            return {one["name"]: one["redis"] for one in json.loads(migrate("--json").stdout)["different_settings"]}
+        self.assertRegex(migrate().stderr, r"maxmemory-policy +allkeys-lfu +noeviction")
+        found = named()
+        self.assertEqual({name: found.get(name) for name in (*changed, "requirepass", "hz")},
+                         {**changed, "requirepass": "PASSWORD", "hz": None})
+        with self.cluster.connect() as connection:
+            connection.ask("CONFIG", "SET", *(word for pair in changed.items() for word in pair))
+        self.assertFalse(named().keys() & changed.keys())
 
     def test_any_difference_prevents_the_cutover(self):
         """A script can change the source without replicating the change."""
