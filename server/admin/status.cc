@@ -1,9 +1,10 @@
 #include "server/admin/status.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
+#include <future>
 #include <optional>
 
 #include "server/admin/handlers.h"
@@ -48,6 +49,47 @@ std::string missing_link(const Cluster& cluster, const Node& node) {
     return missing.empty() ? Status(Done{}) : client::not_yet(missing);
   }));
   return missing;
+}
+
+// Returns the addresses at which a node runs without data, and waits for a group.
+std::vector<std::string> find_emptied_nodes(const std::vector<std::string>& addresses, Endpoint login) {
+  login.login.cluster = nullptr;
+  login.login.stays_at_node = true;
+  const auto is_emptied = [&login](const std::string& text) {
+    const Result<client::ServerAddress> address = client::ServerAddress::parse(text);
+    Result<Client> node = address ? Client::open({*address, login.login, login.query_timeout}) : address.error();
+    const Result<http::Info> info = node ? node->info("raft") : node.error();
+    return info && (info->text("raft_role") == "waiting" || info->text("raft_role") == "joining");
+  };
+  std::vector<std::future<bool>> answers;
+  answers.reserve(addresses.size());
+  for (const std::string& address : addresses) answers.push_back(std::async(std::launch::async, is_emptied, address));
+  std::vector<std::string> emptied;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    if (answers[i].get()) emptied.push_back(addresses[i]);
+  }
+  return emptied;
+}
+
+// Describes a group without a leader, and names the command that helps.
+http::Problem outage_of(const Shard& shard, const Endpoint& login) {
+  http::Shard group = shard.summary;
+  if (group.id == 0) {
+    group.slots = http::kAllSlots;
+    for (const Node& node : shard.nodes()) group.addresses.push_back(node.member.address);
+  }
+  const std::vector<std::string> emptied = find_emptied_nodes(group.addresses, login);
+  std::string what = group.outage_text();
+  if (!emptied.empty()) what += fmt::format(" These run without data: {}.", fmt::join(emptied, ", "));
+  if (!shard.cluster && emptied.empty()) what += fmt::format(" No node answers. {}.", shard.cluster.error().message);
+  if (emptied.size() == group.addresses.size()) return {Severity::kSevere, what, "Run " + group.restore_command()};
+  const auto survivor = std::ranges::find_if(shard.nodes(), &Node::answered);
+  const std::string last_resort = survivor == shard.nodes().end()
+                                      ? "start them empty with 'bootstrap no', and run " + group.restore_command()
+                                      : fmt::format("run redraft-admin -h {} -p {} recover",
+                                                    survivor->endpoint.address.host, survivor->endpoint.address.port);
+  return {Severity::kSevere, what,
+          "Start the nodes that are down, or check the network. If their data is lost, " + last_resort};
 }
 
 // Returns a sentence about the spare voters.
@@ -218,7 +260,17 @@ Health Health::of(const Cluster& cluster) {
 }
 
 Health Health::of(const std::vector<Shard>& shards) {
-  if (!is_sharded(shards)) return of(*shards.front().cluster);
+  // The node that was asked first has answered.
+  const Endpoint& login =
+      std::ranges::find_if(shards, [](const Shard& one) { return one.cluster.ok(); })->cluster->endpoint();
+  const auto health_of = [&login](const Shard& shard) {
+    Health own = shard.cluster ? of(*shard.cluster) : Health{State::kUnavailable, {}};
+    const bool has_members = shard.summary.id != 0 || !shard.nodes().empty();
+    if (has_members && !shard.has_leader()) own.problems.push_back(outage_of(shard, login));
+    std::ranges::stable_sort(own.problems, std::ranges::greater(), &http::Problem::severity);
+    return own;
+  };
+  if (!is_sharded(shards)) return health_of(shards.front());
   Health health{State::kHealthy, http::diagnose_slots(summaries_of(shards))};
   for (const http::Problem& problem : health.problems) {
     if (problem.severity == Severity::kNote) continue;
@@ -226,12 +278,7 @@ Health Health::of(const std::vector<Shard>& shards) {
         std::max(health.state, problem.severity == Severity::kSevere ? State::kUnavailable : State::kDegraded);
   }
   for (const Shard& shard : shards) {
-    Health own = shard.cluster ? of(*shard.cluster) : Health{State::kUnavailable, {}};
-    if (!shard.cluster) {
-      own.problems.push_back(
-          {Severity::kSevere, fmt::format("No node answers. {}.", shard.cluster.error().message),
-           "Start the shard's nodes, or check that their addresses are reachable from this machine."});
-    }
+    Health own = health_of(shard);
     if (&shard == &shards.front() || own.spare_voters < health.spare_voters) {
       health.spare_voters = own.spare_voters;
       health.weakest_shard = shards.size() > 1 ? shard.summary.id : 0;

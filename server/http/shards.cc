@@ -1,6 +1,6 @@
 #include "server/http/shards.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <sstream>
@@ -22,6 +22,13 @@ std::vector<std::string> list_elements(std::string_view list) {
 
 std::uint64_t shard_number(std::string_view text) {
   return static_cast<std::uint64_t>(std::max(0.0, to_number(text)));
+}
+
+// The keys are spread evenly over the slots, unless they have hash tags.
+std::string unavailable_keys_text(double slots) {
+  if (slots == 0) return "No keys are affected.";
+  return fmt::format("{:.3g} % of the keys are unavailable ({}).", 100 * slots / kAllSlots,
+                     count_text(slots, "slot", "slots"));
 }
 
 Shard parse_shard(std::uint64_t id, const Info::Field& field) {
@@ -83,6 +90,14 @@ bool Shard::is_silent() const {
   return report_age_s >= kSilentShard_s;
 }
 
+std::string Shard::outage_text() const {
+  return fmt::format("{} The nodes are {}.", unavailable_keys_text(slots), fmt::join(addresses, ", "));
+}
+
+std::string Shard::restore_command() const {
+  return fmt::format("redraft-admin shard restore {} BACKUP --nodes {}", id, fmt::join(addresses, ","));
+}
+
 void Shard::add_to(Json& json) const {
   const auto whole = [&](std::string_view name, double value) {
     json.name(name).number(static_cast<std::uint64_t>(value));
@@ -90,6 +105,9 @@ void Shard::add_to(Json& json) const {
   json.begin_object().name("id").number(id).name("home").boolean(home);
   json.name("leader").text(addresses.empty() || is_silent() ? "" : addresses.front());
   json.name("nodes").number(addresses.size());
+  json.name("addresses").begin_array();
+  for (const std::string& address : addresses) json.text(address);
+  json.end_array();
   whole("nodes_up", nodes_up);
   whole("slots", slots);
   whole("keys", keys);
@@ -132,8 +150,9 @@ std::vector<Problem> diagnose_slots(const std::vector<Shard>& shards) {
   if (const double unassigned = unassigned_slots(shards); unassigned > 0) {
     problems.push_back({Problem::Severity::kSevere,
                         fmt::format("No shard serves {}.", count_text(unassigned, "slot", "slots")),
-                        "Commands on their keys fail. Run redraft-admin shard restore if they are those of a lost "
-                        "shard, or else redraft-admin shard rebalance, which assigns them without keys."});
+                        unavailable_keys_text(unassigned) +
+                            " Run redraft-admin shard restore if they are those of a lost "
+                            "shard, or else redraft-admin shard rebalance, which assigns them without keys."});
   }
   const bool any_moving = std::ranges::any_of(shards, [](const Shard& shard) { return !shard.moves.empty(); });
   for (const Shard& shard : shards) add_slot_problems(shard, any_moving, problems);
@@ -149,8 +168,12 @@ std::vector<Problem> diagnose_other_shards(const std::vector<Shard>& shards) {
     if (shard.is_silent()) {
       problems.push_back(
           {shard.slots > 0 ? kSevere : kWarning,
-           fmt::format("Shard {} has had no reachable leader for {}.", shard.id, duration_text(shard.report_age_s)),
-           "Start its nodes that are down, or check the network. redraft-admin status queries all of them."});
+           fmt::format("Shard {} has had no reachable leader for {}. {}", shard.id, duration_text(shard.report_age_s),
+                       shard.outage_text()),
+           fmt::format(
+               "Start those that are down, or check the network. If most of their disks are lost, run redraft-admin "
+               "recover at a survivor. If all are, run {}. redraft-admin status tells which case this is.",
+               shard.restore_command())});
     } else if (down > 0) {
       problems.push_back({kWarning, fmt::format("Shard {} has {} down.", shard.id, count_text(down, "node", "nodes")),
                           "redraft-admin status says which."});

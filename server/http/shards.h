@@ -41,6 +41,10 @@ struct Shard {
   [[nodiscard]] double slots_moving() const;
   // Returns true if the shard's leader has not been heard from for longer than a failover takes.
   [[nodiscard]] bool is_silent() const;
+  // Returns sentences about the keys that are unavailable without this shard, and about its nodes.
+  [[nodiscard]] std::string outage_text() const;
+  // Returns the command that restores this shard onto its nodes.
+  [[nodiscard]] std::string restore_command() const;
   // Adds the shard as an object.
   void add_to(Json& json) const;
 };
