@@ -77,7 +77,9 @@ void IdentityCheck::follow_doubt() {
     fresh_from_us_ = now_us + kSocketsDrained_us;
   }
   if (group_.leading() || group_.leader_known()) had_leader_us_ = now_us;
+  if (awaits_disk_ && group_.takes_writes()) fence.set_in_doubt(true);
   if (!fence.in_doubt()) return;
+  awaits_disk_ = false;
   if (!map_.leads()) {
     asked_us_ = now_us;
     return fence.set_in_doubt(!group_.leader_known());
@@ -101,9 +103,10 @@ bool IdentityCheck::replace_former_groups() {
   if (former.empty() || peers_.fence().raised()) return true;
   const bool is_alone = !map_.state().several;
   if (is_alone && now_.monotonic_us < asked_us_ + kFormerLeaderDials_us) return false;
-  const bool is_logged = std::exchange(replaced_in_term_, group_.raft()->term()) == group_.raft()->term();
-  if (!group_.takes_writes()) return true;  // reads go on with a full disk
-  if (is_logged) return !is_alone;
+  // With a full disk, reads continue. The record then precedes the first write.
+  awaits_disk_ = !group_.takes_writes();
+  if (awaits_disk_) return true;
+  if (std::exchange(replaced_in_term_, group_.raft()->term()) == group_.raft()->term()) return !is_alone;
   std::vector<std::string> words{"0", std::string(kGroupsToReplace), ""};
   if (is_alone) words.insert(words.end(), {std::string(kReplacedGroups), stored(kReplacedGroups) + former});
   group_.log(commands::CommandId::kSetSetting, words);

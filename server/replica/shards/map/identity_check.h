@@ -43,7 +43,8 @@ class IdentityCheck {
   std::optional<std::uint64_t> had_leader_us_;
   std::uint64_t asked_us_ = 0;       // when this leader began to wait for answers
   std::uint64_t fresh_from_us_ = 0;  // a frame that was read earlier may be from before the doubt
-  raft::Term replaced_in_term_;      // in which this leader has ended its wait for the former groups
+  raft::Term replaced_in_term_;      // in which this leader has logged that the former groups are replaced
+  bool awaits_disk_ = false;         // it could not log that yet
   bool reported_fence_ = false;
   std::uint64_t report_us_ = 0;  // when the next report is due
 };
