@@ -205,7 +205,9 @@ inline constexpr Record kServerCommands[] = {
      .arguments = "data*:block{parameter:string value:string}",
      .history = "7.0.0 Several settings in one call.",
      .differs = "[Cluster settings](configuration.md#cluster-settings), which can change a command's result, are "
-                "replicated to all nodes. Inside MULTI, one CONFIG SET cannot mix cluster settings and node settings."},
+                "replicated to all nodes. Inside MULTI, one CONFIG SET cannot mix cluster settings and node settings. "
+                "`CONFIG SET from-config NAME` [returns to the configured value]"
+                "(configuration.md#changing-a-cluster-setting)."},
     {.id = CommandId{195},
      .name = "dbsize",
      .arity = 1,
