@@ -10,12 +10,9 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "raft/stored.h"
-#include "server/commands/feature_level.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/log_contents.h"
-#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/replaced_groups.h"
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/snapshot_writer.h"
 
@@ -124,7 +121,6 @@ Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
   last_index_ = raft::LogIndex{metadata.index};
   last_term_ = raft::Term{metadata.term};
   snapshot_level_ = static_cast<std::uint8_t>(metadata.feature_level);
-  snapshot_clock_ms_ = metadata.clock_ms;
   std::string behind = raft::encode_snapshot_metadata({last_index_, last_term_, alone});
   behind.push_back(0);  // no earlier entries are kept
   const wal::Record record{kRestartRecord, {}, SharedBytes::copy_of(behind), crc32c(behind)};
@@ -168,28 +164,7 @@ Status NewCluster::write_entries() {
   return Done{};
 }
 
-// Appends an entry that removes the old cluster's node settings, and names the group that this one replaces.
-Status NewCluster::add_own_settings() {
-  std::vector<std::string> words{"0"};
-  if (!former_group_.empty()) words.insert(words.end(), {std::string(kGroupsToReplace), former_group_ + " "});
-  for (const Directive& directive : all_directives()) {
-    if (feature_level() < commands::kFourthLevel || !can_be_shared(directive)) continue;
-    words.insert(words.end(), {shared_setting_name(directive), ""});
-  }
-  if (words.size() == 1 || feature_level() == 0) return Done{};
-  const Result<Payload> last = read_payload(last_command_.view());
-  PayloadWriter payload;
-  payload.add({.id = commands::CommandId::kSetSetting}, std::vector<std::string_view>(words.begin(), words.end()));
-  raft::Entry entry;
-  entry.index = last_index_ + 1;
-  entry.term = last_term_;
-  entry.payload = payload.finish({feature_level(), last ? last->header.clock_ms : snapshot_clock_ms_});
-  entry.payload_crc = crc32c(entry.payload.view());
-  return add(entry);
-}
-
 Result<std::string> NewCluster::finish() {
-  if (Status added = add_own_settings(); !added) return added.error();
   if (Status written = write_entries(); !written) return written.error();
   const std::string state = raft::encode_hard_state({last_term_, raft::NodeId{}});
   const wal::Record record{kHardStateRecord, state, {}, 0};

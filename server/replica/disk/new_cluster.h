@@ -46,12 +46,13 @@ class NewCluster {
   // Returns the feature level of the state after the last entry.
   [[nodiscard]] std::uint8_t feature_level() const;
   [[nodiscard]] const auto& id() const { return identity_.cluster_id; }
+  // Returns the id of the group whose state was added, in hex. It is empty if that group had no other members.
+  [[nodiscard]] const std::string& former_group() const { return former_group_; }
 
  private:
   void remove_all();
   NewCluster(FileSystem& files, wal::DataDirectory data, const NewNames& random, raft::NodeId node);
   [[nodiscard]] raft::Configuration replacement_for(std::string_view old_configuration);
-  [[nodiscard]] Status add_own_settings();
   [[nodiscard]] Status open_log();
   [[nodiscard]] Status write_entries();
 
@@ -64,8 +65,7 @@ class NewCluster {
   raft::LogIndex last_index_;
   raft::Term last_term_;
   std::uint8_t snapshot_level_ = 0;
-  std::uint64_t snapshot_clock_ms_ = 0;
-  std::string former_group_;  // in hex, if it had several members
+  std::string former_group_;
   SharedBytes last_command_;  // the payload of the newest entry with commands
   bool finished_ = false;
 };

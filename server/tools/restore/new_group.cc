@@ -8,8 +8,11 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/format_utc.h"
+#include "server/commands/feature_level.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/map_changes.h"
+#include "server/replica/state/replaced_groups.h"
 #include "server/tools/restore/lineage.h"
 
 namespace redraft::tools {
@@ -87,6 +90,22 @@ Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, st
   return Done{};
 }
 
+// Removes the old cluster's node settings, and names the group that the new one replaces.
+Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
+  std::vector<std::string> words{"0"};
+  if (!group.former_group().empty()) {
+    words.insert(words.end(), {std::string(replica::kGroupsToReplace), group.former_group() + " "});
+  }
+  const std::uint8_t level = group.feature_level();
+  for (const replica::Directive& directive : replica::all_directives()) {
+    if (level < commands::kFourthLevel || !replica::can_be_shared(directive)) continue;
+    words.insert(words.end(), {replica::shared_setting_name(directive), ""});
+  }
+  if (words.size() == 1 || level < commands::kFirstLevel) return Done{};
+  return EpilogueWriter(group, {.feature_level = level, .clock_ms = clock_ms})
+      .add(commands::CommandId::kSetSetting, std::vector<std::string_view>(words.begin(), words.end()));
+}
+
 }  // namespace
 
 Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupSource& source,
@@ -96,10 +115,12 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
   if (!group) return group.error();
   const Result<replica::RestoredPoint> point = source.fill(**group);
   if (!point) return point.error();
-  ensure(point->index == (*group)->last_index(), "the new log ends at the entry that the restore reports");
+  // Decisions to skip a crashing command may follow that entry.
+  ensure(point->index <= (*group)->last_index(), "the new log has the entry that the restore reports");
   ensure(epilogue == nullptr || !to.marks, "a group joins a new cluster or is reattached to its old one, never both");
   Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
   if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);
+  if (added) added = add_own_settings(**group, point->clock_ms);
   const Result<std::string> id = added ? (*group)->finish() : added.error();
   if (!id) return id.error();
   ensure(*id != source.group, "a restored group has a new id, so the nodes of its source refuse it");
