@@ -329,8 +329,6 @@ void config_help(LocalContext& context) {
       "    Return parameters matching the glob-like <pattern> and their values.",
       "SET <directive> <value>",
       "    Set the configuration <directive> to <value>.",
-      "SET FROM-CONFIG <directive>",
-      "    Use the value of the configuration file again.",
       "RESETSTAT",
       "    Reset statistics reported by the INFO command.",
       "REWRITE",
