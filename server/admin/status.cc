@@ -81,7 +81,9 @@ http::Problem outage_of(const Shard& shard, const Endpoint& login) {
   const std::vector<std::string> emptied = find_emptied_nodes(group.addresses, login);
   std::string what = group.outage_text();
   if (!emptied.empty()) what += fmt::format(" These run without data: {}.", fmt::join(emptied, ", "));
-  if (!shard.cluster && emptied.empty()) what += fmt::format(" No node answers. {}.", shard.cluster.error().message);
+  if (!shard.cluster && emptied.empty()) {
+    what = fmt::format("No node answers. {}. {}", shard.cluster.error().message, what);
+  }
   if (emptied.size() == group.addresses.size()) return {Severity::kSevere, what, "Run " + group.restore_command()};
   const auto survivor = std::ranges::find_if(shard.nodes(), &Node::answered);
   const std::string last_resort = survivor == shard.nodes().end()
