@@ -21,7 +21,8 @@ UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv"
 # The manual tells once how its tools get certificates and a user, and leaves these options out of the recipes.
 WRAPPERS = {
     "redraft-admin": """[ "$1" != backup ] || set -- --user backup --pass secret-of-backup "$@"
-        if [ "$BARE_PORT" ]; then set -- -p "$BARE_PORT" "$@"; else set -- -p "$TLS_PORT" --tls $CERTIFICATES "$@"; fi""",
+        if [ "$BARE_PORT" ]; then set -- -p "$BARE_PORT" "$@"
+        else set -- -p "$TLS_PORT" --tls $CERTIFICATES "$@"; fi""",
     "redis-cli": """[ "$BARE_PORT" ] || case " $* " in
           *" -s "* | *" --cacert "* | *" -p $REDIS_PORT "*) ;;
           *) set -- -e -c --tls $CERTIFICATES -p "$TLS_PORT" "$@" ;;

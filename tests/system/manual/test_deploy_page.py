@@ -47,7 +47,8 @@ class DeployPage(unittest.TestCase):
                 self.configure(machine, number, group, *[recipe("initial-slots none")] * (shard > 0))
                 self.paste(machine, recipe("install -d"))
         first = self.cluster.nodes[0]
-        self.assertIn(f"ReadWritePaths={first.root}/mnt/backup", next(first.root.glob("etc/systemd/**/*.conf")).read_text())
+        drop_in, = first.root.glob("etc/systemd/**/*.conf")
+        self.assertIn(f"ReadWritePaths={first.root}/mnt/backup", drop_in.read_text())
         self.paste(first, recipe("10.0.2.1:6379" if shards > 1 else "redraft-admin bootstrap --nodes 10.0.0.1:6379"))
 
     def check(self):
@@ -75,7 +76,8 @@ class DeployPage(unittest.TestCase):
         self.check()
         added = self.cluster.add_machine(is_bare=True)
         self.configure(added, 1, group)
-        added.configuration.write_text(re.sub(r"(?m)^(node-id|initial-cluster) .*", "", added.configuration.read_text()))
+        lines = added.configuration.read_text()
+        added.configuration.write_text(re.sub(r"(?m)^(node-id|initial-cluster) .*", "", lines))
         added.configure(f"join 127.0.0.1:{group[0].port}")
         self.paste(added, recipe("install -d"))
         self.wait_for_voters(3 * len(self.shards) + 1)

@@ -47,6 +47,7 @@ NOT_RUN = {
     "deploy.md": {
         **dict.fromkeys(("initial-cluster 1=", "initial-slots none", "bootstrap --nodes", "SET greeting"),
                         "needs machines without other settings; test_deploy_page.py runs it"),
+        "openssl rand": "does not involve redraft",
         "redraft-server@7001": "packages/test_debian.py runs it",
     },
     "errors.md": {"redraft-admin recover": "names a command"},
@@ -404,6 +405,7 @@ class Recipes(unittest.TestCase):
     @runs("deploy.md", "redraft-admin status", "config check")
     @runs("recovery.md", "redraft-admin status")
     @runs("security.md", "redraft-admin status")
+    @runs("guarantees.md", "redraft-admin status")
     @runs("monitoring.md", "redraft-admin status")
     @runs("upgrade.md", "redraft-admin status")
     @runs("troubleshooting.md", "redraft-admin status", "redraft-admin report")
