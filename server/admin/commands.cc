@@ -255,7 +255,7 @@ std::span<const Command> all_commands() {
        "directories. A shard is reattached. Writes that only the lost nodes had are lost. Without DIR, the survivors "
        "are running, and the command waits until the group is full and healthy. Run it again to keep waiting.",
        {{"DIR", {}, "The data directories of stopped survivors. The first must have the most recent log.", kZeroOrMore},
-        {"--detached", {}, "With DIR: keep a shard apart from the other shards, as for a test."},
+        {"--detached", {}, "With DIR: replace neither the former group nor a shard, as for a test."},
         {"--dry-run", {}, "Only compare the survivors."}},
        "-h 10.0.0.1 recover",
        recover_cluster},
