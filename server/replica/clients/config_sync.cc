@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::uint64_t kBarrierRetry_us = 50'000;
 constexpr std::uint64_t kOversizeRetry_us = 10'000'000;
+constexpr const char* kNodeRecordSuffix = "-node";
 
 // Returns the connection id under which ConfigSync proposes its changes. It uses session number 0, which no client has.
 std::uint64_t own_connection(const Self& self) {
@@ -161,7 +162,11 @@ void ConfigSync::read_record() {
   const std::optional<std::string> text = path.empty() ? std::nullopt : host_.read_config_file(path);
   if (!text) return;
   recorded_ = ConfigRecord::decode(*text);
-  if (recorded_) return;
+  if (recorded_) {
+    const std::string node_settings = host_.read_config_file(path + kNodeRecordSuffix).value_or("");
+    if (std::optional<ConfigRecord> more = ConfigRecord::decode(node_settings)) recorded_->merge(*std::move(more));
+    return;
+  }
   host_.log(LogLevel::kWarning,
             fmt::format("{0} is corrupt, so this node cannot tell which configuration lines have changed since its "
                         "last start. The node recreates {0} from its current configuration, and will write a warning "
@@ -173,7 +178,10 @@ void ConfigSync::write_record() {
   const std::string& path = settings_.values().config_record;
   ConfigRecord record(lines_);
   if (path.empty() || record == recorded_) return;
-  if (const Status written = host_.write_config_file(path, record.encode()); !written) {
+  ConfigRecord of_cluster = record;
+  Status written = host_.write_config_file(path + kNodeRecordSuffix, of_cluster.extract_node_settings().encode());
+  if (written) written = host_.write_config_file(path, of_cluster.encode());
+  if (!written) {
     return host_.log(
         LogLevel::kWarning,
         fmt::format("Cannot write {}: {}. The next start may not detect which configuration lines have changed", path,

@@ -66,6 +66,13 @@ std::optional<ConfigRecord> ConfigRecord::decode(std::string_view text) {
   return record;
 }
 
+ConfigRecord ConfigRecord::extract_node_settings() {
+  ConfigRecord extracted = *this;
+  std::erase_if(extracted.digests_, [](const auto& line) { return !is_shared_setting_name(line.first); });
+  std::erase_if(digests_, [](const auto& line) { return is_shared_setting_name(line.first); });
+  return extracted;
+}
+
 bool ConfigRecord::has(std::string_view name, std::string_view value) const {
   const auto found = digests_.find(name);
   return found != digests_.end() && found->second == line_digest(value);

@@ -38,6 +38,9 @@ class ConfigRecord {
   // Returns nothing if the text is corrupt or of another version.
   [[nodiscard]] static std::optional<ConfigRecord> decode(std::string_view text);
   [[nodiscard]] std::string encode() const;
+  // The node settings have a file of their own, because earlier releases would take them for removed lines.
+  [[nodiscard]] ConfigRecord extract_node_settings();
+  void merge(ConfigRecord other) { digests_.merge(other.digests_); }
 
   [[nodiscard]] const Digests& digests() const { return digests_; }
   [[nodiscard]] bool has(std::string_view name, std::string_view value) const;
