@@ -90,7 +90,8 @@ Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, st
   return Done{};
 }
 
-// Removes the old cluster's node settings, and names the group that the new one replaces.
+// Removes the old cluster's node settings, and names the group that the new one replaces. What release 0.4.0 has stored
+// comes back whole, with its node settings.
 Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   std::vector<std::string> words{"0"};
   if (!group.former_group().empty()) {
@@ -98,7 +99,7 @@ Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   }
   const std::uint8_t level = group.feature_level();
   for (const replica::Directive& directive : replica::all_directives()) {
-    if (level < commands::kFourthLevel || !replica::can_be_shared(directive)) continue;
+    if (level < commands::kFifthLevel || !replica::can_be_shared(directive)) continue;
     words.insert(words.end(), {replica::shared_setting_name(directive), ""});
   }
   if (words.size() == 1 || level < commands::kFirstLevel) return Done{};
