@@ -173,7 +173,7 @@ class Disasters(Release):
                 f"helm uninstall redraft --wait; kubectl delete pvc data-redraft-1; cd {self.directory}; {secret}")
         self.trust(self.directory / "tls/ca.crt")
         self.install(shards=2, tls={"existingSecret": "redraft-tls"}, backup={"enabled": True},
-                     archive={"enabled": True})
+                     archive={"enabled": True, "storageClass": "shared"})
         with Writes(self.connector()) as writes:
             before_backup = list(writes.acknowledged)
             self.back_up()
