@@ -166,6 +166,12 @@ class Release(unittest.TestCase):
                 self.ask("GET", "k", pod=pod)
         self.assertFalse(self.ready_pods() & set(pods))
 
+    def not_joining(self, pods):
+        """A new pod that has met an old member tries to join it, and is not ready, until a restore restarts it."""
+        roles = {pod: eventually(lambda: self.info(pod).get("raft_role"), f"role of {pod}") for pod in pods}
+        self.assertFalse(self.ready_pods() & set(pods))
+        return [pod for pod in pods if roles[pod] != "joining"]
+
     def await_jobs(self):
         eventually(lambda: all(job["status"].get("succeeded") for job in self.jobs()), "finished jobs")
 

@@ -186,7 +186,7 @@ class Disasters(Release):
             writes.await_more()
             self.await_archived()
             self.follow("kubectl delete pvc,pod")
-        self.assert_waiting(*FIRST)
+        self.assert_waiting(*self.not_joining(FIRST))
         self.restore("restore.from=/archive", TIME=moment)
         writes.check(before_mistake)
 
