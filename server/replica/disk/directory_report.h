@@ -41,11 +41,11 @@ struct DirectoryReport {
 [[nodiscard]] Status dump_directory(FileSystem& files, const std::string& path,
                                     const std::function<void(std::string_view)>& line);
 
-// Whose place a recovered group takes when it starts.
+// Says whether a recovered group replaces its former group when it starts.
 enum class Takeover : std::uint8_t {
   kNone,
-  kOfCluster,  // that of its former group, unless the cluster has several shards
-  kOfShard,    // that of its former group, also among other shards
+  kOfCluster,  // It replaces the former group, unless the cluster has several shards.
+  kOfShard,    // It replaces the former group, and reattaches itself to any other shards.
 };
 
 // For a cluster that has lost its majority for good: makes the node of `path` the only member of a cluster of its own,
