@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <future>
 #include <limits>
+#include <sstream>
 
 #include "server/client/topology.h"
 #include "server/http/units.h"
+#include "server/tools/backup_manifest.h"
 
 namespace redraft::admin {
 namespace {
@@ -40,6 +42,28 @@ void refresh_summary(Shard& shard) {
   if (!shard.has_leader()) shard.summary.report_age_s = std::numeric_limits<double>::infinity();
 }
 
+// Release 0.4.0 has used CLUSTER NODES, so an operator's ACL user may have only that permission.
+Result<std::vector<client::ShardRoute>> ask_for_routes(Cluster& contact) {
+  constexpr int kFieldsBeforeSlots = 8;
+  Result<resp::Reply> reply = contact.call({"CLUSTER", "SHARDS"});
+  if (reply) return client::routes_of(*reply, contact.endpoint());
+  if (reply.error().code == ErrorCode::kDenied) reply = contact.call({"CLUSTER", "NODES"});
+  if (!reply) return reply.error();
+  std::vector<client::ShardRoute> routes;
+  std::istringstream lines(reply->text);
+  for (std::string line; std::getline(lines, line);) {
+    client::ShardRoute& route = routes.emplace_back();
+    std::istringstream words(line);
+    int field = 0;
+    for (std::string word; words >> word; ++field) {
+      if (field == 0) route.names.push_back(word);
+      const auto slots = tools::parse_slot_ranges(word.find('-') == std::string::npos ? word + "-" + word : word);
+      if (slots && field >= kFieldsBeforeSlots) route.slots.add(*slots);
+    }
+  }
+  return routes;
+}
+
 }  // namespace
 
 Result<std::vector<Shard>> open_shards(const Arguments& arguments) {
@@ -70,12 +94,12 @@ Result<std::vector<Shard>> open_shards(const Endpoint& endpoint) {
 }
 
 Result<std::map<std::uint64_t, store::SlotSet>> slots_by_shard(Cluster& contact, const std::vector<Shard>& shards) {
-  const Result<resp::Reply> reply = contact.call({"CLUSTER", "SHARDS"});
-  if (!reply) return reply.error();
+  const Result<std::vector<client::ShardRoute>> routes = ask_for_routes(contact);
+  if (!routes) return routes.error();
   std::map<std::uint64_t, store::SlotSet> owned;
   owned[0].add({0, store::kSlotCount - 1});
   for (const Shard& shard : shards) owned.try_emplace(shard.summary.id);
-  for (const client::ShardRoute& route : client::routes_of(*reply, contact.endpoint())) {
+  for (const client::ShardRoute& route : *routes) {
     if (route.slots.empty()) continue;
     const auto shard = std::ranges::find_if(shards, [&](const Shard& one) {
       return std::ranges::find_first_of(one.summary.names, route.names) != one.summary.names.end();

@@ -73,6 +73,15 @@ class Resharding(unittest.TestCase):
             self.assertIn("No shard serves 8192 slots", problems(admin.ask("status", at=second, status=2)))
             self.assertIn("last shard", refusal(second, "shard", "remove", 2, "-y"))
 
+    def test_free_slots_are_found_with_the_permissions_that_release_0_4_0_needed(self):
+        with Sharded(3, 1) as cluster:
+            first, _, third = cluster.nodes
+            ask(first, "ACL", "SETUSER", "operator", "on", ">password", "+@all", "-cluster|shards")
+            third.kill()
+            wait_for(lambda: admin.ask("shard", "remove", 3, "--force", "-y", at=first, status=None)["ok"], "removal")
+            balanced = admin.ask("shard", "rebalance", "--user", "operator", "-a", "password", "-y", at=first)
+            self.assertEqual(column(balanced, "slots"), [8192, 8192])
+
     def test_a_running_move_is_shown_and_a_cancelled_one_is_an_error(self):
         with Sharded(1) as cluster:
             first, second = cluster.nodes[0], cluster.add_shard()[0]
