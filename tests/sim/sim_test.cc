@@ -94,5 +94,15 @@ TEST(Simulation, ProxyResendsAReadThatGetsInDoubt) {
   EXPECT_TRUE(summary.failures.empty()) << summary.describe();
 }
 
+// A leader that had handed over answered -INDOUBT, because the other shards sent their replies to its successor.
+TEST(Simulation, FormerLeaderAnswersItsCommitsAcrossShards) {
+  RunOptions options;
+  options.shards = {2, 3};
+  options.scenario = "sharded-orderly-stop";
+  options.seeds = 12;
+  const RunSummary summary = run_seeds(options);
+  EXPECT_TRUE(summary.failures.empty()) << summary.describe();
+}
+
 }  // namespace
 }  // namespace redraft::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -90,6 +91,14 @@ void play_orderly_stop(Stage& stage) {
     const std::vector<std::string>& keys = counters.emplace_back(std::vector{any_key(port), any_key(port)});
     writers.emplace_back(cluster, port, Pipeline{{"INCR", keys[0]}, {"INCR", keys[1]}}, stage.random.skewed(1, 30));
   }
+  // The reply to each of these transactions needs that of another shard.
+  std::map<std::string, Repeater> transactions;
+  for (const auto& other : cluster.shards()) {
+    if (other.get() == &shard) continue;
+    const std::string key = stage.new_key(*other);
+    const Pipeline transaction = in_transaction({{"INCR", stage.new_key(shard)}, {"INCR", key}});
+    transactions.try_emplace(key, cluster, any_port(), transaction, 2 * transaction.size());
+  }
   const std::string queue = stage.new_key(shard);
   const std::string other_queue = stage.new_key(*stage.shuffled_shards()[0]);
   std::deque<Repeater> consumers;
@@ -121,6 +130,10 @@ void play_orderly_stop(Stage& stage) {
                                                              std::to_string(writers[i].successes[key]) +
                                                              " were answered");
     }
+  }
+  for (const auto& [key, client] : transactions) {
+    stage.require(number_in(stage.must({"GET", key})) == client.successes.back(),
+                  "a transaction across shards has run, and was not answered");
   }
   stage.require(producer.errors.empty() && !producer.closed, "a standalone proxy's client notices the stop");
   auto jobs = static_cast<std::uint64_t>(stage.must({"LLEN", queue}).integer);

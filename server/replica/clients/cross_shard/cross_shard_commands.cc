@@ -378,9 +378,6 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
 // a split request.
 bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (!session.pending.empty()) return false;
-  // The other shards answer this node's successor, so only replies that are already on their way can arrive.
-  constexpr std::uint64_t kFormerLeaderPatience_us = 500'000;
-  if (!group_.leading()) request.wake_us = std::min(request.wake_us, now_.monotonic_us + kFormerLeaderPatience_us);
   const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
   const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
   if (was_applied && has_committed && request.plan.awaited_replies() != nullptr &&

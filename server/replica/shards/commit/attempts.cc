@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/planted.h"
+#include "server/replica/state/split_replies.h"
 
 namespace redraft::replica {
 
@@ -186,6 +187,14 @@ void Attempts::finished(ShardId from, const AttemptId& id, std::string_view repl
   if (part == found->second.parts.end() || part->second.replies) return;
   part->second.replies = replies;
   changed_.push_back(found->second.owner);
+}
+
+void Attempts::done(const ShardStep& entry) {
+  const auto found = attempts_.find(entry.id);
+  if (found == attempts_.end()) return;
+  PartReplies replies;
+  store::Decoder{entry.data}(store::until_end(replies));
+  for (const auto& [shard, part] : found->second.parts) finished(shard, entry.id, replies[shard]);
 }
 
 void Attempts::turn() {

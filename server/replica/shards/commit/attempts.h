@@ -83,6 +83,8 @@ class Attempts {
   void answered(ShardId from, ShardStep answer);
   void committed(const AttemptId& id, std::string_view own_replies);
   void finished(ShardId from, const AttemptId& id, std::string_view replies);
+  // Handles the applied Done entry, from which a former leader gets the replies that went to its successor.
+  void done(const ShardStep& entry);
   void turn();
   void reset();
 

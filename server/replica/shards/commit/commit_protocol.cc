@@ -107,6 +107,7 @@ void CommitProtocol::step_applied(const ShardStep& step, StepOutcome outcome, st
   }
   participant_.step_applied(step, outcome, result);
   if (step.type == ShardStep::Type::kAbort) coordinator_.abort_applied(step.id);
+  if (step.type == ShardStep::Type::kDone) attempts_.done(step);
   if (step.type == ShardStep::Type::kHandOver) mover_.handed_over(step.id, outcome == StepOutcome::kOk);
 }
 

@@ -91,11 +91,17 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
   holds_lock ? send_abort(shards.self, question.id) : send_abort(from, question.id, question.index);
 }
 
+// The client of an earlier term's attempt may still wait at the former leader, which the participants no longer answer.
+bool Coordinator::logs_replies(const AttemptId& id, const store::Decision& decision) const {
+  const bool is_inherited = id.term != term_base(channel_.shards()) + channel_.serving_term();
+  return !decision.unjoined_reply.empty() || (is_inherited && group_.state().applied_level() >= commands::kFifthLevel);
+}
+
 void Coordinator::finished(ShardId from, const ShardStep& answer) {
   const auto delivery = deliveries_.find(answer.id);
   const auto decision = channel_.shards().decisions.find(answer.id);
   if (delivery == deliveries_.end() || decision == channel_.shards().decisions.end()) return;
-  const bool needs_replies = !decision->second.unjoined_reply.empty();
+  const bool needs_replies = logs_replies(answer.id, decision->second);
   if (!delivery->second.finished.emplace(from, needs_replies ? answer.data : std::string()).second) return;
   const std::size_t missing = decision->second.parts.size() - delivery->second.finished.size();
   if (missing == 1 && id_shard_of(decision->second) != store::kNoShard) delivery->second.repeat_at_us = 0;
@@ -130,7 +136,7 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   }
   if (!missing.empty()) return;
   PartReplies replies;
-  if (!decision.unjoined_reply.empty()) replies.insert(delivery.finished.begin(), delivery.finished.end());
+  if (logs_replies(id, decision)) replies.insert(delivery.finished.begin(), delivery.finished.end());
   const bool for_session = unjoined_reply_of(decision).is_for_session();
   channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies, for_session)});
 }

@@ -38,7 +38,7 @@ class Coordinator {
 
  private:
   struct Delivery {
-    std::map<ShardId, std::string> finished;  // with their replies, if the decision has an unjoined reply
+    std::map<ShardId, std::string> finished;  // with their replies, if the Done entry will carry them
     std::uint64_t repeat_at_us = 0;
     bool deferred = false;
   };
@@ -49,6 +49,7 @@ class Coordinator {
     std::uint64_t repeat_at_us = 0;
   };
 
+  [[nodiscard]] bool logs_replies(const AttemptId& id, const store::Decision& decision) const;
   void send_abort(ShardId to, const AttemptId& id, std::uint64_t index = 0);
   void send_unlock(ShardId to, const AttemptId& id, const store::Decision& decision, const Delivery& delivery);
   void deliver(const AttemptId& id, const store::Decision& decision);
