@@ -193,8 +193,9 @@ class Operation(unittest.TestCase):
         with Sharded(2, 3, options) as cluster:
             ask(cluster.nodes[0], "ACL", "SETUSER", "operator", "on", ">password", "+@all", "~*")
             proxy_port, *tls_ports = free_ports(len(cluster.nodes) + 1)
+            # The proxy connects to the leaders' TLS ports, so its node restarts last.
             cluster.nodes[0].command += ["--tls-proxy-port", str(proxy_port)]
-            for number, (node, port) in enumerate(zip(cluster.nodes, tls_ports)):
+            for number, (node, port) in enumerate(zip(cluster.nodes[::-1], tls_ports[::-1])):
                 self.assertEqual(node.stop(), 0)
                 node.command += ["--tls-port", str(port)]
                 node.start()
