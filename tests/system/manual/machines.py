@@ -47,7 +47,7 @@ class Machine(Process):
                        "log-segment-size 2mb", "disk-reserve 1mb")
         if is_bare:
             return
-        self.configure(self.localize(pages.find("tls.md", "tls-port 6380")).replace("6380", str(self.tls_port)),
+        self.configure(self.localize(pages.find("tls.md", "tls-port 6390")).replace("6390", str(self.tls_port)),
                        f"proxy-port {self.proxy_port}", f"http-port {self.http_port}",
                        f"requirepass {PASSWORD}", "cluster-secret of-the-nodes", "enable-debug-command yes",
                        f"archive-dir {self.root}/archive", "archive-interval 1", "snapshot-tail-entries 1",

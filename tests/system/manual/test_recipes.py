@@ -87,7 +87,7 @@ NOT_RUN = {
     **{page: {"": "for developers"} for page in ("generator.md", "lua-safety.md", "testing.md")},
     **{page: {"": "file layouts"} for page in ("shard-backups.md", "snapshot-format.md", "wal-format.md")},
 }
-RUN = {("tls.md", "tls-port 6380")}  # every machine's configuration
+RUN = {("tls.md", "tls-port 6390")}  # every machine's configuration
 
 
 def runs(page, *parts):
@@ -471,7 +471,7 @@ class Recipes(unittest.TestCase):
     @runs("tls.md", "--cacert ca.crt", "CONFIG SET tls-cert-file")
     @runs("migrate.md", "--tls --rdb dump.rdb", "import FILE")
     def test_tls(self, client, reload, fetch, load):
-        self.assertEqual(self.paste(self.leader, client + " PING", {"-p 6380": f"-p {self.leader.tls_port}"}), "PONG\n")
+        self.assertEqual(self.paste(self.leader, client + " PING", {"-p 6390": f"-p {self.leader.tls_port}"}), "PONG\n")
         self.assertEqual(self.paste(self.leader, reload), "OK\n")
         self.paste(self.leader, fetch)
         keys = sorted(self.ask("KEYS", "*"))
