@@ -183,6 +183,11 @@ class Session {
   }
   // Returns true on the link of a standalone proxy, which is trusted no more than its clients are.
   [[nodiscard]] bool on_standalone_link() const { return address_.link_identities.starts_with(kStandaloneIdentity); }
+  // Returns true on the link of a proxy port of this node's own group.
+  [[nodiscard]] bool on_own_group_link() const {
+    const std::string_view both = address_.link_identities;
+    return address_.on_link && (both.empty() || both.substr(0, both.find(' ')) == both.substr(both.find(' ') + 1));
+  }
   // Returns true if the client may use what a directive allows only with the value "local".
   [[nodiscard]] bool is_local() const { return (address_.loopback || address_.unix_socket) && !on_standalone_link(); }
   // Records that the client came through a proxy port from another machine.

@@ -7,6 +7,7 @@
 
 #include "resp/number.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shard_access.h"
 #include "server/store/scan_cursor.h"
 #include "server/store/slot.h"
 
@@ -90,6 +91,10 @@ bool Redirects::redirect_scan(Session& session, const Command& command, Argument
 
 void Redirects::write_misrouted(Session& session, std::uint32_t slot, resp::Writer& reply) {
   const store::ShardState& shards = group_.state().store()->shards();
+  // The proxy ports of a removed shard know no other shard, and would send the request here again.
+  if (commands::is_removed_shard(shards) && session.on_own_group_link()) {
+    return reply.error(commands::kRemovedShardError);
+  }
   const ShardId owner = shards.slots.serves(slot) ? shards.self : shards.slots.at(slot).owner;
   if (owner == store::kNoShard) return reply.error("CLUSTERDOWN Hash slot not served");
   session.proxy.misrouted = true;

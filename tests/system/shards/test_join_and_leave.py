@@ -6,10 +6,10 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
-from cluster import wait_for
+from cluster import StandaloneProxy, wait_for
 from resp import Connection
-from shards.routing import Movable, pipeline, transaction
-from shards.sharded import NO_SLOTS, ask, node_id
+from shards.routing import Movable, new_id, pipeline, transaction
+from shards.sharded import NO_SLOTS, ask, call, node_id
 from shards.test_backup import WithTools, address
 
 REMOVED = b"CLUSTERDOWN The shard of this node was removed from the cluster"
@@ -128,3 +128,40 @@ class Left(WithTools):
 
         ask(removed, "CLUSTER", "MEET", "127.0.0.1", first.port)
         wait_for(lambda: direct.call("FT.SEARCH", "index0", "*", "NOCONTENT").raw.endswith(b"doc:1\r\n"), "new join")
+
+    def remove_shard(self, cluster, group):
+        first = cluster.nodes[0]
+        ask(first, "CLUSTER", "REBALANCE", "WEIGHT", node_id(group[0]), 0)
+        cluster.wait_until_moved()
+        ask(first, "CLUSTER", "FORGET", *map(node_id, group))
+        for node in group:
+            wait_for(lambda: "was removed" in call(node, "FT._LIST"), "news of the removal")
+
+    def test_the_proxy_ports_of_a_removed_shard_refuse_commands_with_keys(self):
+        cluster = self.enterContext(Movable(2, proxy=True))
+        group, one, two = cluster.add_shard(3), cluster.new_key(0), cluster.new_key(1)
+        earlier = [self.enterContext(Connection(node.proxy_port)) for node in group]
+        for connection in earlier:
+            connection.ask("MSET", one, 1, two, 2)
+        self.remove_shard(cluster, group)
+
+        commands = [("GET", one), ("MGET", one, two), ("INCR", one), ("DEL", one, two), ("BLPOP", "list", 0),
+                    ("EVAL", "return redis.call('INCR', KEYS[1])", 1, two), ("SET", one, "x" * (3 << 20))]
+        for connection in [self.enterContext(Connection(node.proxy_port)) for node in group] + earlier:
+            wait_for(lambda: connection.call("GET", one).value == REMOVED, "news of the removal at the proxy")
+            self.assertEqual({reply.value for reply in pipeline(connection, [*commands, ("WATCH", one)])}, {REMOVED})
+            for words in commands:
+                for request in transaction(words), [("CLIENT", "ONCE", new_id()), words]:
+                    self.assertIn(REMOVED, pipeline(connection, request)[-1].value, words[0])
+        self.assertEqual(cluster.call("MGET", one, two), [b"1", b"2"])
+
+    def test_a_proxy_that_has_missed_the_removal_finds_the_new_owner(self):
+        cluster = self.enterContext(Movable(3, options=("--election-timeout", "60000")))  # the links outlast the pause
+        proxy, key = self.enterContext(StandaloneProxy(cluster.groups[0])), cluster.new_key(2)
+        client = self.enterContext(proxy.connect())
+        client.ask("INCR", key)
+        proxy.signal(signal.SIGSTOP)
+        self.remove_shard(cluster, cluster.groups[2])
+        client.send("INCR", key)
+        proxy.signal(signal.SIGCONT)
+        self.assertEqual(client.read().value, b"2")

@@ -156,7 +156,7 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
   const bool has_only_id = first == nullptr && shards.several && key_of_id(session, command, keys_);
   if (!watches_elsewhere && !has_only_id && !keys_.any_foreign(shards.slots)) return pass_gate(session, command);
 
-  const bool is_long = is_exec && session.proxy.active && session.transaction.commands.size() > kMovableTransactionMax;
+  const bool is_long = is_exec && session.proxy.sharded && session.transaction.commands.size() > kMovableTransactionMax;
   const bool is_chosen =
       is_long || has_only_id || ((is_exec || command.id == CommandId::kWatch) && !session.watched.empty());
   if (!is_chosen && !shards.slots.serves(first->slot)) {
