@@ -165,3 +165,20 @@ class Left(WithTools):
         client.send("INCR", key)
         proxy.signal(signal.SIGCONT)
         self.assertEqual(client.read().value, b"2")
+
+    def test_blocked_clients_outlast_the_removal_of_their_shard(self):
+        cluster = self.enterContext(Movable(3, proxy=True))
+        first, _, removed = cluster.nodes
+        waits = []
+        for positions in (2,), (2, 1), (1, 2):
+            client, keys = self.enterContext(Connection(first.proxy_port)), list(map(cluster.new_key, positions))
+            client.send("BLPOP", *keys, 0)
+            waits.append((client, keys[-1]))
+        observer = self.enterContext(Connection(first.proxy_port))
+        wait_for(lambda: int(observer.info("clients")["blocked_clients"]) == len(waits), "blocked clients")
+        self.remove_shard(cluster, [removed])
+        removed.kill()
+        for client, key in waits:
+            self.assertEqual(cluster.call("RPUSH", key, "job"), 1)
+            reply = client.read()
+            self.assertEqual(reply.plain(), [key, b"job"], reply.raw)

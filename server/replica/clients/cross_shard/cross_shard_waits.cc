@@ -286,6 +286,11 @@ void CrossShardWaits::turn() {
     is_consumed(id) ? end(id) : pass_turn_if_stalled(id);
   }
   for (const SessionId id : trying_) pass_turn_if_stalled(id);
+  // KeyRouter must redirect the clients of a leaving shard before the operator stops its nodes.
+  const store::Store* const store = group_.state().store();
+  if (store != nullptr && store->shards().phase == store::ShardState::Phase::kLeaving) {
+    for (const auto& [id, wait] : waits_) wake(id);
+  }
   while (!timers_.empty() && timers_.begin()->first <= now_.monotonic_us) {
     wake(timers_.extract(timers_.begin()).value().second);
   }

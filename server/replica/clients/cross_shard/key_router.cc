@@ -176,13 +176,17 @@ std::optional<bool> KeyRouter::route_data(Session& session, const Command& comma
 }
 
 // A blocked request stays here when its keys move, unless it has a CLIENT ONCE id. A retry looks for that id at the
-// shard of the first key, and may have used it while this request was waiting.
+// shard of the first key, and may have used it while this request was waiting. A leaving shard keeps no request,
+// because the other shards will stop answering it.
 bool KeyRouter::continue_cross_shard(Session& session, const Command& command, Arguments arguments) {
   if (!session.idempotency_key.empty() && !command.is(commands::kReadonly) &&
       cross_shard_.waits().in_progress(session)) {
     if (idempotency_.has_run(session)) return answer_locked(session, command);  // which repeats the stored reply
     const std::uint32_t slot = keys_.first()->slot;
     if (!state_.store()->shards().slots.serves(slot)) return redirect(session, command, slot);
+  }
+  if (state_.store()->shards().phase == store::ShardState::Phase::kLeaving && cross_shard_.waits().is_idle(session)) {
+    return redirect(session, command, keys_.first()->slot);
   }
   return cross_shard_.dispatch(session, command, arguments, keys_);
 }
