@@ -45,12 +45,13 @@ inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
   return reply.starts_with('|') && reply.starts_with(kNodeSpeaks) ? reply.substr(kNodeSpeaks.size()) : reply;
 }
 
-// Returns true if the node refuses a request because it is not the leader. The errors about other shards are final.
+// Returns true if the node refuses a request because it is not the leader. An error about a slot, a shard or a
+// whole group is final, because the next leader would repeat it.
 [[nodiscard]] inline bool is_redirect(std::string_view reply) {
   constexpr std::string_view kDown = "-CLUSTERDOWN ";
   if (!reply.starts_with(kDown)) return reply.starts_with("-MOVED ");
   reply.remove_prefix(kDown.size());
-  constexpr std::array<std::string_view, 4> kFinal{"Hash slot", "A shard", "The shard", "The home shard"};
+  constexpr std::array<std::string_view, 5> kFinal{"Hash slot", "A shard", "The shard", "The home shard", "The group"};
   return std::ranges::none_of(kFinal, [reply](std::string_view text) { return reply.starts_with(text); });
 }
 

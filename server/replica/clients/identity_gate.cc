@@ -54,9 +54,7 @@ bool IdentityGate::must_wait() const {
   return group_.leading() ? !knows_its_place() || fence_.in_doubt() : group_.leader_known() && !knows_its_place();
 }
 
-// A proxy takes this error for a redirect, and with a session it relies on no later request running.
 bool IdentityGate::refuse(Session& session, const commands::Command& command, std::string_view why) {
-  if (session.proxy.session != nullptr) session.proxy.redirected = true;
   return refusals_.refuse(session, &command, "CLUSTERDOWN " + std::string(why));
 }
 

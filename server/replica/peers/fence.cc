@@ -53,19 +53,19 @@ std::string_view Fence::state() const {
   return record_.cause == Cause::kDisplaced ? "displaced" : "superseded";
 }
 
+// Each text begins with "The group" or "The shard". A proxy takes any other -CLUSTERDOWN for a change of leader.
 std::string Fence::explanation() const {
   if (!refuses_data()) return {};
   if (!raised()) {
     return fmt::format(
-        "This node is in a copy of shard {} that is being reattached{}{}. It serves no data until then. The other "
-        "shards "
-        "must be running, and must reach its peer port",
+        "The group of this node is a copy of shard {} that is being reattached{}{}. It serves no data until then. The "
+        "other shards must be running, and must reach its peer port",
         reattaching_, obstacle_.empty() ? "" : ": ", obstacle_);
   }
   if (record_.cause == Cause::kOverruled) {
-    return "This node was recovered or restored, but does not serve, because its former group still has a leader. Stop "
-           "this node, empty its data directory, and let it join that group again. To keep this node instead, stop "
-           "that group and this node, and delete the file 'fenced' in its data directory";
+    return "The group of this node was recovered or restored, but does not serve, because the former group still has a "
+           "leader. Stop this node, empty its data directory, and let it join that group again. To keep this node "
+           "instead, stop that group and this node, and delete the file 'fenced' in its data directory";
   }
   if (record_.cause == Cause::kSuperseded && record_.shard == 0) {
     return "The group of this node has stopped serving, because a recovered or restored group has replaced it. Writes "

@@ -8,7 +8,7 @@ from cluster import ADMIN, SERVER, Process, free_ports, wait_for
 from shards.routing import Movable, new_id, pipeline
 from shards.sharded import NO_SLOTS, ask, call
 from shards.test_backup import LONG, WithTools, address
-from shards.test_identity import empty, info, wait_for_state
+from shards.test_identity import assert_proxy_names_fence, empty, info, wait_for_state
 
 SMALL = ("--log-segment-size", "2mb", "--disk-reserve", "0")
 
@@ -92,7 +92,7 @@ class WithoutShards(WithTools):
 
 class WithShards(WithTools):
     def setUp(self):
-        self.cluster = cluster = self.enterContext(Movable(1, options=SMALL, short_timeout=True))
+        self.cluster = cluster = self.enterContext(Movable(1, options=SMALL, short_timeout=True, proxy=True))
         self.home = cluster.nodes[0]
 
     def test_a_stale_survivor_is_reattached_after_slots_have_moved_both_ways(self):
@@ -153,6 +153,7 @@ class WithShards(WithTools):
         original.start()
         wait_for_state(original, "reattaching")
         self.assertRegex(call(original, "GET", key), "^-CLUSTERDOWN .* being reattached")
+        assert_proxy_names_fence(self, original, key)
         self.home.start()
         wait_for_state(original, "member")
         self.assertEqual([info(copy)["raft_shard_state"] for copy in copies], ["detached"] * 2)

@@ -5,11 +5,10 @@ import signal
 
 from cluster import ADMIN, Process, SERVER, free_ports, wait_for
 from disasters.test_recover import SMALL, voters, wait_until_applied, wait_until_leaderless
-from resp import Connection
 from shards.routing import Movable, pipeline
 from shards.sharded import ask, call
 from shards.test_backup import WithTools
-from shards.test_identity import empty, info, wait_for_state
+from shards.test_identity import assert_proxy_names_fence, empty, info, wait_for_state
 
 
 def token_of_write(node, value):
@@ -52,8 +51,8 @@ class ReturningNodes(WithTools):
         for node in self.others:
             node.start()
         self.assert_others_never_serve()
-        with Connection(self.others[0].proxy_port, timeout=30) as client:
-            self.assertTrue(client.call("GET", "key").is_error)
+        for node in self.others:
+            assert_proxy_names_fence(self, node)
         self.assertIn("has replaced it", self.admin(self.others[0], "status", status=2))
         self.assertNotIn("mismatch", self.admin(self.survivor, "status"))
 
@@ -105,6 +104,7 @@ class ReturningNodes(WithTools):
             node.start()
         wait_for_state(self.survivor, "overruled")
         self.assertRegex(call(self.survivor, "GET", "key"), "^-CLUSTERDOWN .* still has a leader")
+        assert_proxy_names_fence(self, self.survivor)
         wait_for(lambda: token_of_write(copy, "in the copy"), "write", 60)
         self.assertEqual(ask(self.cluster.leader(self.others), "GET", "key"), b"old")
         empty(self.survivor)

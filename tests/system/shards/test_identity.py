@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import Process, free_ports, wait_for
 from http_port import get
 from resp import Connection, command
-from shards.routing import Movable, new_id, pipeline
+from shards.routing import Movable, new_id, pipeline, transaction
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id
 from shards.test_backup import WithTools, address
 
@@ -43,6 +43,17 @@ def empty(*nodes):
 
 def set_option(node, name, value):
     node.command[node.command.index(name) + 1] = str(value)
+
+
+def assert_proxy_names_fence(test, node, key="key"):
+    """The leader of a fenced group accepts the proxy's connection, and refuses each command for the group's key."""
+    wait_for(lambda: int(info(node)["raft_leader_id"]), "leader of the fenced group", 60)
+    reason = info(node)["raft_fenced_reason"][:50]
+    commands = [("GET", key), ("SET", key, "lost"), ("BLPOP", key, 0), ("EVAL", "return 1", 1, key)]
+    with Connection(node.proxy_port, timeout=30) as client:
+        for reply in pipeline(client, commands):
+            test.assertIn(f"-CLUSTERDOWN {reason}", reply.raw.decode())
+        test.assertTrue(pipeline(client, transaction(commands[1]))[-1].is_error)
 
 
 class WithIdentities(WithTools):
@@ -84,6 +95,7 @@ class EmptiedShards(WithIdentities):
         wait_for_state(first, "displaced")
         for words in ("GET", "b"), ("SET", "b", 1), ("DBSIZE",), ("FLUSHALL",), ("CLUSTER", "SLOTS"), ("SYNC",):
             self.assert_down(call(first, *words), "restore shard 1")
+        assert_proxy_names_fence(self, first)
         self.assert_proxy_refuses(first, ("GET", "b"), ("DBSIZE",), ("PUBLISH", "c", "m"), ("ACL", "SETUSER", "u"))
         self.assertIn("restore shard 1", first.log_tail())
         wait_for(lambda: "identity failed" in get(first, "/readyz")[1], "failing probe")
@@ -238,7 +250,7 @@ class Copies(WithIdentities):
             wait_for_state(node, "superseded")
             self.assert_down(call(node, "SET", key, "lost"), "later copy")
             self.assertEqual(json.loads(self.admin(node, "--json", "status", status=2))["state"], "unavailable")
-        self.assert_proxy_refuses(self.lost, ("SET", key, "lost"))
+        assert_proxy_names_fence(self, self.lost, key)
         self.assertEqual([info(node)["raft_shard_epoch"] for node in (self.lost, older, newer)], ["0", "1", "2"])
         with Connection(kept.proxy_port) as client:
             client.ask("SET", key, "kept")
