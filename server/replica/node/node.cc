@@ -11,6 +11,9 @@ namespace {
 constexpr std::uint64_t kStatusInterval_us = 1'000'000;
 constexpr std::uint64_t kSampleInterval_us = 100'000;
 constexpr std::uint64_t kShutdownPoll_us = 10'000;  // the proxy's thread does not report that its clients have left
+// A handover can be shorter than a round trip. For this long after it, a request gets a redirect instead of a closed
+// connection, which its client could not tell from a crash.
+constexpr std::uint64_t kRedirectAfterHandover_us = 100'000;
 
 }  // namespace
 
@@ -277,6 +280,7 @@ void Node::terminate(int exit_status) {
   }
   phase_ = Phase::kStopping;
   stopping_since_us_ = now_.monotonic_us;
+  redirects_until_us_ = group_.raft_leads() ? UINT64_MAX : 0;
   steer_proxy();
   transfer_leadership();
 }
@@ -332,6 +336,8 @@ void Node::continue_shutdown() {
   if (exit_by_us_ == 0) {
     transfer_leadership();
     if (!has_handed_over()) return;
+    redirects_until_us_ = std::min(redirects_until_us_, now_.monotonic_us + kRedirectAfterHandover_us);
+    if (!group_.raft_leads() && now_.monotonic_us < redirects_until_us_) return;
     if (host_.clients_are_leaving() && now_.monotonic_us < stopping_since_us_ + limit_us - limit_us / 5) return;
     exit_by_us_ = std::max(stopping_since_us_ + limit_us, now_.monotonic_us + limit_us / 5);
     clients_.dismissal().begin(stopping_since_us_ + settings_.values().shutdown_grace_ms() * 1000);

@@ -150,6 +150,7 @@ class Node final : public Peers::Listener {
   std::uint64_t last_status_us_ = 0;
   std::uint64_t last_sample_us_ = 0;
   std::uint64_t stopping_since_us_ = 0;
+  std::uint64_t redirects_until_us_ = 0;  // a former leader closes no client of its main port before this time
   // Set when the node begins to close its clients. The shutdown can then no longer be aborted.
   std::uint64_t exit_by_us_ = 0;
   int exit_status_ = 0;
