@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 
 namespace redraft::search {
 

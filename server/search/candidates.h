@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 #include "server/search/plan.h"
 #include "server/search/query.h"
 

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "server/search/field_path.h"
-#include "server/search/key_rules.h"
+#include "server/search/index/key_rules.h"
 #include "server/search/syntax.h"
 #include "server/search/vector/vector.h"
 

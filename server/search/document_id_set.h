@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <map>
 
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 
 namespace redraft::search {
 

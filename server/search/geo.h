@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/search/number_tree.h"
+#include "server/search/index/number_tree.h"
 
 namespace redraft::search {
 

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 #include "server/search/indexing_record.h"
 #include "server/store/breather.h"
 #include "server/store/key_observer.h"

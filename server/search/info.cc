@@ -2,8 +2,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "server/search/index.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index.h"
+#include "server/search/index/index_data.h"
 #include "server/search/rows/encoding.h"
 #include "server/search/search_request.h"
 #include "server/search/syntax.h"

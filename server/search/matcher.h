@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 #include "server/search/query.h"
 #include "server/search/request.h"
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "server/search/field_indexes.h"
 #include "server/search/field_path.h"
 #include "server/search/geo.h"
+#include "server/search/index/field_indexes.h"
 #include "server/search/syntax.h"
 #include "server/store/hash.h"
 #include "server/store/json.h"

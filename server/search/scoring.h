@@ -5,7 +5,7 @@
 #include <map>
 
 #include "server/search/clause.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 #include "server/search/query.h"
 
 namespace redraft::search {

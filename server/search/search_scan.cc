@@ -1,8 +1,8 @@
 #include <cmath>
 #include <utility>
 
-#include "server/search/index.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index.h"
+#include "server/search/index/index_data.h"
 #include "server/search/matcher.h"
 #include "server/search/rows/encoding.h"
 #include "server/search/search_request.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 #include "server/search/query.h"
 #include "server/search/rows/encoding.h"
 #include "server/search/term_walk.h"

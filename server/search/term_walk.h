@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/search/clause.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 
 namespace redraft::search {
 

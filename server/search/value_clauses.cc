@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "resp/number.h"
-#include "server/search/field_indexes.h"
+#include "server/search/index/field_indexes.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {

@@ -8,8 +8,8 @@
 #include <set>
 
 #include "base/random.h"
+#include "server/search/index/postings.h"
 #include "server/search/phonetic.h"
-#include "server/search/postings.h"
 #include "server/search/term_walk.h"
 #include "tests/search/model.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "resp/reply_reader.h"
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 #include "server/store/store.h"
 
 namespace redraft::search::testing {

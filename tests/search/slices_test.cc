@@ -4,8 +4,8 @@
 #include <set>
 
 #include "base/random.h"
-#include "server/search/number_tree.h"
-#include "server/search/text_table.h"
+#include "server/search/index/number_tree.h"
+#include "server/search/index/text_table.h"
 #include "tests/search/rig.h"
 
 namespace redraft::search::testing {

@@ -11,7 +11,7 @@
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/table/search.h"
 #include "server/search/definition.h"
-#include "server/search/key_rules.h"
+#include "server/search/index/key_rules.h"
 #include "server/search/registry.h"
 #include "server/search/schema_check.h"
 

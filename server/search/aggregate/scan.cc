@@ -7,8 +7,8 @@
 
 #include "server/search/aggregate/first_rows.h"
 #include "server/search/aggregate/partial_result.h"
-#include "server/search/index.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index.h"
+#include "server/search/index/index_data.h"
 #include "server/search/matcher.h"
 #include "server/search/rows/encoding.h"
 #include "server/store/store.h"

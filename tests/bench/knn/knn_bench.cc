@@ -14,7 +14,7 @@
 #include "base/random.h"
 #include "resp/number.h"
 #include "resp/writer.h"
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 #include "server/search/vector/kernels.h"
 #include "server/store/store.h"
 #include "tests/bench/knn/reference.h"

@@ -3,7 +3,7 @@
 #include "server/search/indexes.h"
 
 #include "base/random.h"
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 #include "server/search/registry.h"
 #include "server/store/store.h"
 #include "tests/replica/search/replies.h"

@@ -10,7 +10,7 @@
 #include "base/crc32c.h"
 #include "resp/reply_reader.h"
 #include "server/search/aggregate/plan.h"
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 #include "server/store/json.h"
 #include "server/store/store.h"
 

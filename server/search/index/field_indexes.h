@@ -10,12 +10,12 @@
 
 #include "server/json/path.h"
 #include "server/search/definition.h"
-#include "server/search/dictionary.h"
-#include "server/search/document.h"
-#include "server/search/number_tree.h"
+#include "server/search/index/dictionary.h"
+#include "server/search/index/document.h"
+#include "server/search/index/number_tree.h"
+#include "server/search/index/word_index.h"
 #include "server/search/text.h"
 #include "server/search/vector/graph.h"
-#include "server/search/word_index.h"
 #include "server/store/breather.h"
 #include "server/store/packed.h"
 

@@ -1,4 +1,4 @@
-#include "server/search/text_table.h"
+#include "server/search/index/text_table.h"
 
 #include <xxhash.h>
 

@@ -1,4 +1,4 @@
-#include "server/search/key_rules.h"
+#include "server/search/index/key_rules.h"
 
 #include <array>
 #include <string>

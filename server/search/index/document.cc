@@ -1,4 +1,4 @@
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "server/search/field_indexes.h"
+#include "server/search/index/field_indexes.h"
 
 #include <algorithm>
 

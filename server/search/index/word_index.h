@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "server/search/definition.h"
-#include "server/search/dictionary.h"
+#include "server/search/index/dictionary.h"
 #include "server/search/text.h"
 
 namespace redraft::search {

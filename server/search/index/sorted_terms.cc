@@ -1,10 +1,10 @@
-#include "server/search/sorted_terms.h"
+#include "server/search/index/sorted_terms.h"
 
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
-#include "server/search/dictionary.h"
+#include "server/search/index/dictionary.h"
 
 namespace redraft::search {
 

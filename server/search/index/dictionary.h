@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "server/search/postings.h"
-#include "server/search/sorted_terms.h"
-#include "server/search/text_table.h"
+#include "server/search/index/postings.h"
+#include "server/search/index/sorted_terms.h"
+#include "server/search/index/text_table.h"
 #include "server/store/breather.h"
 
 namespace redraft::search {

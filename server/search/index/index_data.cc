@@ -1,4 +1,4 @@
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 
 #include <algorithm>
 

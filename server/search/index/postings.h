@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 
 namespace redraft::search {
 

@@ -1,4 +1,4 @@
-#include "server/search/postings.h"
+#include "server/search/index/postings.h"
 
 #include <array>
 #include <bit>

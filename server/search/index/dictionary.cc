@@ -1,4 +1,4 @@
-#include "server/search/dictionary.h"
+#include "server/search/index/dictionary.h"
 
 #include <algorithm>
 #include <new>

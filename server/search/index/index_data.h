@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "server/search/definition.h"
-#include "server/search/document.h"
-#include "server/search/field_indexes.h"
-#include "server/search/key_rules.h"
-#include "server/search/text_table.h"
+#include "server/search/index/document.h"
+#include "server/search/index/field_indexes.h"
+#include "server/search/index/key_rules.h"
+#include "server/search/index/text_table.h"
 
 namespace redraft::store {
 class Store;

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "server/search/document.h"
+#include "server/search/index/document.h"
 
 namespace redraft::search {
 

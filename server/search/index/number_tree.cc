@@ -1,4 +1,4 @@
-#include "server/search/number_tree.h"
+#include "server/search/index/number_tree.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-#include "server/search/word_index.h"
+#include "server/search/index/word_index.h"
 
 #include <algorithm>
 #include <cstring>

@@ -1,8 +1,8 @@
-#include "server/search/index.h"
+#include "server/search/index/index.h"
 
 #include <utility>
 
-#include "server/search/index_data.h"
+#include "server/search/index/index_data.h"
 
 namespace redraft::search {
 
