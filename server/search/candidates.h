@@ -6,7 +6,7 @@
 
 #include "server/search/index/index_data.h"
 #include "server/search/plan.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 
 namespace redraft::search {
 

@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "server/search/clause.h"
 #include "server/search/index/index_data.h"
-#include "server/search/query.h"
+#include "server/search/query/clause.h"
+#include "server/search/query/query.h"
 #include "server/search/scoring.h"
 #include "server/search/term_walk.h"
 

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "server/search/clause.h"
+#include "server/search/query/clause.h"
 #include "server/search/search_request.h"
 #include "server/search/syntax.h"
 

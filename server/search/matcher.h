@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 #include "server/search/index/document.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/request.h"
 
 namespace redraft::search {

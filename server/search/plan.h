@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "server/search/clause.h"
 #include "server/search/index/index_data.h"
+#include "server/search/query/clause.h"
 
 namespace redraft::search {
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <map>
 
-#include "server/search/clause.h"
 #include "server/search/index/index_data.h"
-#include "server/search/query.h"
+#include "server/search/query/clause.h"
+#include "server/search/query/query.h"
 
 namespace redraft::search {
 

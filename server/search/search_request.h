@@ -8,7 +8,7 @@
 
 #include "server/search/best_hits.h"
 #include "server/search/loader.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/request.h"
 
 namespace redraft::search {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/search/index/index.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/rows/encoding.h"
 #include "server/search/term_walk.h"
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "server/search/clause.h"
 #include "server/search/index/index_data.h"
+#include "server/search/query/clause.h"
 
 namespace redraft::search {
 

@@ -1,4 +1,4 @@
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/statistics.h"
 #include "server/store/json.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/request.h"
 
 namespace redraft::search::aggregate {

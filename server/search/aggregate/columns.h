@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "server/search/aggregate/source.h"
 #include "server/search/definition.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 
 namespace redraft::search::aggregate {
 

@@ -12,7 +12,7 @@
 #include "server/search/aggregate/source.h"
 #include "server/search/aggregate/steps.h"
 #include "server/search/definition.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/request.h"
 
 namespace redraft::search::aggregate {

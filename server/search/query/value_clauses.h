@@ -4,9 +4,9 @@
 #include <memory>
 #include <string_view>
 
-#include "server/search/clause.h"
 #include "server/search/definition.h"
-#include "server/search/query_text.h"
+#include "server/search/query/clause.h"
+#include "server/search/query/query_text.h"
 
 namespace redraft::search {
 

@@ -1,4 +1,4 @@
-#include "server/search/value_clauses.h"
+#include "server/search/query/value_clauses.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "server/search/query_text.h"
+#include "server/search/query/query_text.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #include <array>
 #include <utility>
 
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {

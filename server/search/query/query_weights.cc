@@ -1,4 +1,4 @@
-#include "server/search/query_weights.h"
+#include "server/search/query/query_weights.h"
 
 #include <algorithm>
 #include <iterator>

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/search/query.h"
+#include "server/search/query/query.h"
 
 namespace redraft::search {
 

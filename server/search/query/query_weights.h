@@ -1,6 +1,6 @@
 #pragma once
 
-#include "server/search/clause.h"
+#include "server/search/query/clause.h"
 
 namespace redraft::search {
 

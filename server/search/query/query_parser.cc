@@ -4,13 +4,13 @@
 #include <numeric>
 #include <utility>
 
-#include "server/search/clause.h"
 #include "server/search/phonetic.h"
-#include "server/search/query.h"
-#include "server/search/query_text.h"
-#include "server/search/query_weights.h"
+#include "server/search/query/clause.h"
+#include "server/search/query/query.h"
+#include "server/search/query/query_text.h"
+#include "server/search/query/query_weights.h"
+#include "server/search/query/value_clauses.h"
 #include "server/search/syntax.h"
-#include "server/search/value_clauses.h"
 
 namespace redraft::search {
 namespace {
