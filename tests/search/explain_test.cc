@@ -1,4 +1,4 @@
-#include "server/search/explain.h"
+#include "server/search/scan/explain.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

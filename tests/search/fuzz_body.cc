@@ -1,7 +1,7 @@
 #include "tests/search/fuzz_body.h"
 
 #include "base/check.h"
-#include "server/search/explain.h"
+#include "server/search/scan/explain.h"
 #include "tests/search/rig.h"
 
 namespace redraft::search::testing {

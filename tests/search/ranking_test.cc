@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "server/search/index/postings.h"
 #include "server/search/phonetic.h"
-#include "server/search/term_walk.h"
+#include "server/search/scan/term_walk.h"
 #include "tests/search/model.h"
 
 namespace redraft::search::testing {

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "server/search/query/query.h"
-#include "server/search/statistics.h"
+#include "server/search/scan/statistics.h"
 #include "server/store/json.h"
 
 namespace redraft::search::testing {

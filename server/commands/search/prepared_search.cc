@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "server/commands/transient_memory.h"
-#include "server/search/explain.h"
 #include "server/search/options.h"
 #include "server/search/registry.h"
-#include "server/search/search_request.h"
-#include "server/search/statistics.h"
+#include "server/search/scan/explain.h"
+#include "server/search/scan/search_request.h"
+#include "server/search/scan/statistics.h"
 
 namespace redraft::commands {
 namespace {

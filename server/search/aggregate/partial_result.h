@@ -8,8 +8,8 @@
 
 #include "server/search/aggregate/budget.h"
 #include "server/search/aggregate/sorter.h"
-#include "server/search/matcher.h"
 #include "server/search/rows/encoding.h"
+#include "server/search/scan/matcher.h"
 
 // The partial result of an aggregation, in the terms of rows/encoding.h:
 //

@@ -9,8 +9,8 @@
 #include "server/search/aggregate/partial_result.h"
 #include "server/search/index/index.h"
 #include "server/search/index/index_data.h"
-#include "server/search/matcher.h"
 #include "server/search/rows/encoding.h"
+#include "server/search/scan/matcher.h"
 #include "server/store/store.h"
 
 namespace redraft::search::aggregate {

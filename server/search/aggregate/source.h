@@ -9,8 +9,8 @@
 #include "server/search/aggregate/budget.h"
 #include "server/search/definition.h"
 #include "server/search/loader.h"
-#include "server/search/matcher.h"
 #include "server/search/rows/value.h"
+#include "server/search/scan/matcher.h"
 
 namespace redraft::search::aggregate {
 

@@ -7,8 +7,8 @@
 #include "server/commands/transient_memory.h"
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/shards/services/remote_scans.h"
-#include "server/search/search_request.h"
-#include "server/search/statistics.h"
+#include "server/search/scan/search_request.h"
+#include "server/search/scan/statistics.h"
 
 namespace redraft::replica {
 

@@ -1,4 +1,4 @@
-#include "server/search/term_walk.h"
+#include "server/search/scan/term_walk.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "server/search/search_request.h"
+#include "server/search/scan/search_request.h"
 
 #include <algorithm>
 #include <array>

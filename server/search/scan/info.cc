@@ -5,7 +5,7 @@
 #include "server/search/index/index.h"
 #include "server/search/index/index_data.h"
 #include "server/search/rows/encoding.h"
-#include "server/search/search_request.h"
+#include "server/search/scan/search_request.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {

@@ -1,4 +1,4 @@
-#include "server/search/matcher.h"
+#include "server/search/scan/matcher.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include "server/search/best_hits.h"
-#include "server/search/candidates.h"
-#include "server/search/document_id_set.h"
-#include "server/search/evaluator.h"
 #include "server/search/index/index.h"
 #include "server/search/index/index_data.h"
-#include "server/search/sieve.h"
+#include "server/search/scan/best_hits.h"
+#include "server/search/scan/candidates.h"
+#include "server/search/scan/document_id_set.h"
+#include "server/search/scan/evaluator.h"
+#include "server/search/scan/sieve.h"
+#include "server/search/scan/vector_sources.h"
 #include "server/search/syntax.h"
-#include "server/search/vector_sources.h"
 
 namespace redraft::search {
 

@@ -1,8 +1,8 @@
-#include "server/search/scoring.h"
+#include "server/search/scan/scoring.h"
 
 #include <cmath>
 
-#include "server/search/statistics.h"
+#include "server/search/scan/statistics.h"
 
 namespace redraft::search {
 namespace {

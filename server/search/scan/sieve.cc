@@ -1,4 +1,4 @@
-#include "server/search/sieve.h"
+#include "server/search/scan/sieve.h"
 
 #include <algorithm>
 #include <bit>

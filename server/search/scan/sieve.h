@@ -7,9 +7,9 @@
 #include <optional>
 #include <vector>
 
-#include "server/search/candidates.h"
-#include "server/search/document_id_set.h"
-#include "server/search/evaluator.h"
+#include "server/search/scan/candidates.h"
+#include "server/search/scan/document_id_set.h"
+#include "server/search/scan/evaluator.h"
 
 namespace redraft::search {
 

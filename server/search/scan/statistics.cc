@@ -1,4 +1,4 @@
-#include "server/search/statistics.h"
+#include "server/search/scan/statistics.h"
 
 #include <xxhash.h>
 
@@ -8,7 +8,7 @@
 #include "server/search/index/index.h"
 #include "server/search/query/query.h"
 #include "server/search/rows/encoding.h"
-#include "server/search/term_walk.h"
+#include "server/search/scan/term_walk.h"
 
 namespace redraft::search {
 namespace {

@@ -1,11 +1,11 @@
-#include "server/search/explain.h"
+#include "server/search/scan/explain.h"
 
 #include <algorithm>
 #include <cmath>
 #include <utility>
 
 #include "server/search/query/clause.h"
-#include "server/search/search_request.h"
+#include "server/search/scan/search_request.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {

@@ -1,9 +1,9 @@
-#include "server/search/plan.h"
+#include "server/search/scan/plan.h"
 
 #include <algorithm>
 
+#include "server/search/scan/term_walk.h"
 #include "server/search/syntax.h"
-#include "server/search/term_walk.h"
 
 namespace redraft::search {
 namespace {

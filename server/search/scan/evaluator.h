@@ -9,8 +9,8 @@
 #include "server/search/index/index_data.h"
 #include "server/search/query/clause.h"
 #include "server/search/query/query.h"
-#include "server/search/scoring.h"
-#include "server/search/term_walk.h"
+#include "server/search/scan/scoring.h"
+#include "server/search/scan/term_walk.h"
 
 namespace redraft::search {
 

@@ -1,4 +1,4 @@
-#include "server/search/evaluator.h"
+#include "server/search/scan/evaluator.h"
 
 #include <algorithm>
 #include <cmath>

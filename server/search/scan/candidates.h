@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "server/search/index/index_data.h"
-#include "server/search/plan.h"
 #include "server/search/query/query.h"
+#include "server/search/scan/plan.h"
 
 namespace redraft::search {
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "server/search/best_hits.h"
 #include "server/search/loader.h"
 #include "server/search/query/query.h"
 #include "server/search/request.h"
+#include "server/search/scan/best_hits.h"
 
 namespace redraft::search {
 

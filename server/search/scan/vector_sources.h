@@ -3,8 +3,8 @@
 #include <cstddef>
 #include <memory>
 
-#include "server/search/best_hits.h"
-#include "server/search/candidates.h"
+#include "server/search/scan/best_hits.h"
+#include "server/search/scan/candidates.h"
 #include "server/search/vector/graph.h"
 
 namespace redraft::search {

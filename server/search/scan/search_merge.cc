@@ -7,7 +7,7 @@
 
 #include "resp/number.h"
 #include "server/search/rows/encoding.h"
-#include "server/search/search_request.h"
+#include "server/search/scan/search_request.h"
 #include "server/search/syntax.h"
 
 namespace redraft::search {

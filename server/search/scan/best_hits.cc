@@ -1,4 +1,4 @@
-#include "server/search/best_hits.h"
+#include "server/search/scan/best_hits.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/search/vector_sources.h"
+#include "server/search/scan/vector_sources.h"
 
 #include <algorithm>
 #include <array>

@@ -1,12 +1,12 @@
-#include "server/search/candidates.h"
+#include "server/search/scan/candidates.h"
 
 #include <algorithm>
 #include <optional>
 #include <string>
 
+#include "server/search/scan/term_walk.h"
+#include "server/search/scan/vector_sources.h"
 #include "server/search/syntax.h"
-#include "server/search/term_walk.h"
-#include "server/search/vector_sources.h"
 
 namespace redraft::search {
 namespace {

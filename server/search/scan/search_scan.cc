@@ -3,9 +3,9 @@
 
 #include "server/search/index/index.h"
 #include "server/search/index/index_data.h"
-#include "server/search/matcher.h"
 #include "server/search/rows/encoding.h"
-#include "server/search/search_request.h"
+#include "server/search/scan/matcher.h"
+#include "server/search/scan/search_request.h"
 #include "server/search/syntax.h"
 #include "server/store/store.h"
 
