@@ -9,7 +9,7 @@
 #include "base/plain_text.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/scripting/sha1.h"
 #include "server/store/slot.h"
 

@@ -5,7 +5,7 @@ add_library(commands
   # what handlers share
   arguments.cc glob.cc keyspace.cc scan_options.cc set_options.cc string_condition.cc string_text.cc watch.cc
   charged_execution.cc memory_budget.cc memory_claims.cc memory_demand.cc nominal_size.cc
-  key_transfer.cc shard_access.cc
+  shards/key_transfer.cc shards/shard_access.cc
   # bits and serialized values
   bit_scan.cc bitfield.cc bitmaps.cc bitop.cc evict.cc hyperloglog.cc hyperloglogs.cc migrate.cc populate.cc
   rdb/crc64.cc rdb/dump_file.cc rdb/listpack.cc rdb/load.cc rdb/load_stream.cc rdb/lzf.cc rdb/old_forms.cc rdb/reader.cc rdb/save.cc
@@ -20,15 +20,15 @@ add_library(commands
   array_access.cc array_aggregates.cc array_doubles.cc array_info.cc array_reads.cc array_search.cc array_writes.cc
   rdb/arrays.cc regex.cc regex_syntax.cc
   # scripts and functions
-  function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc script_trial.cc scripts.cc
+  function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc shards/script_trial.cc scripts.cc
   # the families
   blocking.cc cluster_scan.cc counters.cc effects.cc effects_fields.cc effects_streams.cc execute.cc expire.cc increx.cc
   keys.cc lcs.cc list_pops.cc lists.cc
   short_reads.cc
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc
-  rdb/compact_hash.cc debug_protocol.cc value_parts.cc
-  excerpt.cc key_uses.cc stream_parts.cc)
+  rdb/compact_hash.cc debug_protocol.cc shards/value_parts.cc
+  shards/excerpt.cc shards/key_uses.cc shards/stream_parts.cc)
 target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY})
 set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 40)  # families have names in common
 

@@ -10,7 +10,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_budget.h"
 #include "server/commands/nominal_size.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/store/scan_cursor.h"
 
 namespace redraft::commands {

@@ -9,7 +9,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/rdb/values.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/commands/table/generic.h"
 
 namespace redraft::commands {

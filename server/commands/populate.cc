@@ -5,7 +5,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 
 namespace redraft::commands {
 

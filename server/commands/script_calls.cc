@@ -10,7 +10,7 @@
 #include "server/commands/command_command.h"
 #include "server/commands/debug_protocol.h"
 #include "server/commands/letter_case.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
 

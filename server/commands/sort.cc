@@ -11,7 +11,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory_claims.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/commands/string_text.h"
 #include "server/commands/text_pool.h"
 #include "server/commands/transient_memory.h"

@@ -10,7 +10,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/charged_execution.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/commands/streams.h"
 
 namespace redraft::commands {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "server/commands/key_transfer.h"
+#include "server/commands/shards/key_transfer.h"
 #include "server/store/bloom.h"
 #include "server/store/snapshot_key_reader.h"
 #include "tests/bloom/test_node.h"

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/commands/key_transfer.h"
 #include "server/commands/rdb/skip.h"
+#include "server/commands/shards/key_transfer.h"
 #include "tests/bloom/pieces.h"
 #include "tests/bloom/test_node.h"
 

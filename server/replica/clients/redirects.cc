@@ -7,7 +7,7 @@
 
 #include "resp/number.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/store/scan_cursor.h"
 #include "server/store/slot.h"
 

@@ -10,7 +10,7 @@
 #include "base/hex.h"
 #include "resp/number.h"
 #include "server/commands/letter_case.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/local/node_names.h"
 

@@ -4,10 +4,10 @@
 #include <cstdlib>
 
 #include "base/check.h"
-#include "server/commands/key_transfer.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/nominal_size.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shards/key_transfer.h"
 
 namespace redraft::replica {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "server/commands/search/changes.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/queued_changes.h"
 

@@ -9,7 +9,7 @@
 #include "server/commands/effects.h"
 #include "server/commands/nominal_size.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 
 namespace redraft::replica {
 

@@ -10,7 +10,7 @@
 #include "resp/reply_reader.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/clients/cross_shard/info_totals.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/state_machine.h"

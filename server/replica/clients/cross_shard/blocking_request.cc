@@ -5,8 +5,8 @@
 
 #include "resp/number.h"
 #include "server/commands/blocking.h"
-#include "server/commands/key_uses.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/shards/key_uses.h"
 #include "server/commands/streams.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/state/entry_payload.h"

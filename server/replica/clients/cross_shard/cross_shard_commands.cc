@@ -7,7 +7,7 @@
 #include "base/planted.h"
 #include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/clients/cross_shard/cache_invalidation.h"
 #include "server/replica/clients/cross_shard/shard_gate.h"
 #include "server/replica/clients/writes/request_encoding.h"

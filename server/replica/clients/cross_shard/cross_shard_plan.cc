@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/commands/key_uses.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/key_uses.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/clients/cross_shard/all_shards.h"
 
 namespace redraft::replica {

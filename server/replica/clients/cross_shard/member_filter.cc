@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/commands/key_uses.h"
+#include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/borrowed_keys.h"

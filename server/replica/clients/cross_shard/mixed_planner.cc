@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "resp/number.h"
-#include "server/commands/key_uses.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shards/key_uses.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/mixed_steps.h"

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "server/commands/letter_case.h"
-#include "server/commands/script_trial.h"
 #include "server/commands/scripts.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/script_trial.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/state/map_records.h"
 
 namespace redraft::replica {

@@ -4,8 +4,8 @@
 #include <array>
 
 #include "resp/number.h"
-#include "server/commands/key_uses.h"
 #include "server/commands/scripts.h"
+#include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/all_shards.h"
 #include "server/replica/state/entry_payload.h"
 

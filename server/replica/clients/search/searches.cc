@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/shards/services/remote_scans.h"
 
 namespace redraft::replica {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/commands/key_transfer.h"
+#include "server/commands/shards/key_transfer.h"
 #include "server/commands/watch.h"
 #include "server/replica/group/group.h"
 #include "server/replica/state/entry_payload.h"

@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "server/commands/excerpt.h"
+#include "server/commands/shards/excerpt.h"
 #include "server/replica/state/shard_steps.h"
 #include "server/store/store.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "server/commands/key_transfer.h"
 #include "server/commands/memory_demand.h"
+#include "server/commands/shards/key_transfer.h"
 
 namespace redraft::replica {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "server/commands/key_transfer.h"
+#include "server/commands/shards/key_transfer.h"
 
 namespace redraft::replica {
 

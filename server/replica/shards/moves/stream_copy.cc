@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "server/commands/stream_parts.h"
+#include "server/commands/shards/stream_parts.h"
 
 namespace redraft::replica {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/commands/feature_level.h"
-#include "server/commands/value_parts.h"
+#include "server/commands/shards/value_parts.h"
 #include "server/replica/shards/moves/stream_copy.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"

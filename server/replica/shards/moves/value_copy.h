@@ -10,8 +10,9 @@
 
 namespace redraft::replica {
 
-// Encodes one large value as edits (commands/value_parts.h) while clients keep changing it. It tracks what the target
-// has, so that each change costs about as much as the command that made it. The value's changes must be reported to it.
+// Encodes one large value as edits (commands/shards/value_parts.h) while clients keep changing it. It tracks what the
+// target has, so that each change costs about as much as the command that made it. The value's changes must be reported
+// to it.
 class ValueCopy : public store::ValueObserver {
  public:
   // Returns whether a value can be copied in parts in its present state, to a shard with that feature level.

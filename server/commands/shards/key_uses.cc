@@ -1,12 +1,12 @@
-#include "server/commands/key_uses.h"
+#include "server/commands/shards/key_uses.h"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "resp/number.h"
-#include "server/commands/excerpt.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/shards/excerpt.h"
 
 namespace redraft::commands {
 

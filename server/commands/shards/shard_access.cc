@@ -1,4 +1,4 @@
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/shard_access.h"
 
 #include <algorithm>
 #include <vector>

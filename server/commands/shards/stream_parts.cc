@@ -1,4 +1,4 @@
-#include "server/commands/stream_parts.h"
+#include "server/commands/shards/stream_parts.h"
 
 #include <algorithm>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "server/commands/value_parts.h"
+#include "server/commands/shards/value_parts.h"
 
 #include <algorithm>
 #include <bit>
@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "server/commands/stream_parts.h"
+#include "server/commands/shards/stream_parts.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"
 #include "server/store/json.h"

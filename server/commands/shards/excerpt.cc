@@ -1,4 +1,4 @@
-#include "server/commands/excerpt.h"
+#include "server/commands/shards/excerpt.h"
 
 #include <bit>
 #include <cmath>
@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "resp/reply_reader.h"
-#include "server/commands/key_transfer.h"
 #include "server/commands/nominal_size.h"
+#include "server/commands/shards/key_transfer.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"
 #include "server/store/stream.h"

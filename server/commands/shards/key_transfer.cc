@@ -1,4 +1,4 @@
-#include "server/commands/key_transfer.h"
+#include "server/commands/shards/key_transfer.h"
 
 #include <algorithm>
 #include <limits>
@@ -6,10 +6,10 @@
 #include <string>
 
 #include "base/plain_text.h"
-#include "server/commands/excerpt.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/serialization.h"
-#include "server/commands/value_parts.h"
+#include "server/commands/shards/excerpt.h"
+#include "server/commands/shards/value_parts.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"
 #include "server/store/json.h"

@@ -1,4 +1,4 @@
-#include "server/commands/script_trial.h"
+#include "server/commands/shards/script_trial.h"
 
 #include <algorithm>
 #include <array>
@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "base/check.h"
-#include "server/commands/key_transfer.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/memory_budget.h"
 #include "server/commands/nominal_size.h"
 #include "server/commands/script_calls.h"
 #include "server/commands/script_run.h"
-#include "server/commands/shard_access.h"
+#include "server/commands/shards/key_transfer.h"
+#include "server/commands/shards/shard_access.h"
 
 namespace redraft::commands {
 namespace {

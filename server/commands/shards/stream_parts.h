@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "server/commands/value_parts.h"
+#include "server/commands/shards/value_parts.h"
 
 namespace redraft::commands {
 
