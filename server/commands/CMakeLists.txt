@@ -17,7 +17,7 @@ add_library(commands
   streams.cc streams_deletion.cc streams_groups.cc streams_info.cc streams_kit.cc streams_pending.cc
   streams_nack.cc streams_producers.cc streams_reading.cc
   # arrays
-  array_access.cc array_aggregates.cc array_doubles.cc array_info.cc array_reads.cc array_search.cc array_writes.cc
+  arrays/access.cc arrays/aggregates.cc arrays/doubles.cc arrays/info.cc arrays/reads.cc arrays/search.cc arrays/writes.cc
   rdb/arrays.cc regex.cc regex_syntax.cc
   # scripts and functions
   function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc shards/script_trial.cc scripts.cc

@@ -6,8 +6,8 @@
 
 #include "base/little_endian.h"
 #include "resp/number.h"
-#include "server/commands/array_access.h"
-#include "server/commands/array_doubles.h"
+#include "server/commands/arrays/access.h"
+#include "server/commands/arrays/doubles.h"
 #include "server/commands/memory_demand.h"
 #include "server/commands/rdb/values.h"
 

@@ -8,8 +8,8 @@
 #include "resp/extended.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
-#include "server/commands/array_access.h"
-#include "server/commands/array_doubles.h"
+#include "server/commands/arrays/access.h"
+#include "server/commands/arrays/doubles.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/table/arrays.h"
 

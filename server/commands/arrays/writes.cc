@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/commands/arguments.h"
-#include "server/commands/array_access.h"
+#include "server/commands/arrays/access.h"
 #include "server/commands/containers.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/table/arrays.h"

@@ -1,4 +1,4 @@
-#include "server/commands/array_doubles.h"
+#include "server/commands/arrays/doubles.h"
 
 #include <array>
 #include <bit>

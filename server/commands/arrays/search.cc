@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "server/commands/arguments.h"
-#include "server/commands/array_access.h"
+#include "server/commands/arrays/access.h"
 #include "server/commands/glob.h"
 #include "server/commands/regex.h"
 #include "server/commands/table/arrays.h"

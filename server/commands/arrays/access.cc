@@ -1,4 +1,4 @@
-#include "server/commands/array_access.h"
+#include "server/commands/arrays/access.h"
 
 #include <algorithm>
 #include <string>
