@@ -4,7 +4,7 @@ add_library(commands
   acl.cc acl_selector.cc
   # what handlers share
   arguments.cc glob.cc keyspace.cc scan_options.cc set_options.cc string_condition.cc string_text.cc watch.cc
-  charged_execution.cc memory_budget.cc memory_claims.cc memory_demand.cc nominal_size.cc
+  memory/charged_execution.cc memory/memory_budget.cc memory/memory_claims.cc memory/memory_demand.cc memory/nominal_size.cc
   shards/key_transfer.cc shards/shard_access.cc
   # bits and serialized values
   bit_scan.cc bitfield.cc bitmaps.cc bitop.cc evict.cc hyperloglog.cc hyperloglogs.cc migrate.cc populate.cc

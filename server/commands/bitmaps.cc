@@ -6,7 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/bit_scan.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/string_text.h"
 #include "server/commands/table/bitmaps.h"
 

@@ -5,7 +5,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/bitmaps.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/string_text.h"
 #include "server/commands/table/bitmaps.h"
 

@@ -8,8 +8,8 @@
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_budget.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/memory_budget.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/store/scan_cursor.h"
 

@@ -5,8 +5,8 @@
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
 #include "server/commands/field_expiry.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/table/hashes.h"
-#include "server/commands/transient_memory.h"
 
 // HGETDEL, HGETEX and HSETEX, which access the values of hash fields and their TTLs in one command.
 

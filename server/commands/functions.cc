@@ -9,10 +9,10 @@
 #include "server/commands/arguments.h"
 #include "server/commands/function_dump.h"
 #include "server/commands/glob.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/script_calls.h"
 #include "server/commands/script_run.h"
 #include "server/commands/table/scripting.h"
-#include "server/commands/transient_memory.h"
 #include "server/scripting/shebang.h"
 #include "server/store/store.h"
 

@@ -9,8 +9,8 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/random_ranks.h"
-#include "server/commands/transient_memory.h"
 
 // redis.io/commands/?group=hash.
 

@@ -10,7 +10,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/glob.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/table/server.h"
 #include "server/store/scan_cursor.h"
 

@@ -5,9 +5,9 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/longest_common_subsequence.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/string_text.h"
 #include "server/commands/table/strings.h"
-#include "server/commands/transient_memory.h"
 
 namespace redraft::commands {
 

@@ -7,7 +7,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/table/monitoring.h"
 
 namespace redraft::commands {

@@ -4,7 +4,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/shards/shard_access.h"
 
 namespace redraft::commands {

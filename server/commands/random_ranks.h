@@ -6,7 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/context.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/transient_memory.h"
+#include "server/commands/memory/transient_memory.h"
 
 namespace redraft::commands {
 

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
-#include "server/commands/charged_execution.h"
+#include "server/commands/memory/charged_execution.h"
 #include "server/commands/script_calls.h"
 #include "server/store/store.h"
 

@@ -5,7 +5,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/generic.h"

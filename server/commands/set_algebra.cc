@@ -8,7 +8,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/table/sets.h"
 
 // SINTER, SUNION, SDIFF, their STORE forms and SINTERCARD. Results are made in an order that is a function of the sets'

@@ -1,6 +1,6 @@
 #include "server/commands/short_reads.h"
 
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {

@@ -10,11 +10,11 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/string_text.h"
 #include "server/commands/text_pool.h"
-#include "server/commands/transient_memory.h"
 
 // SORT and SORT_RO (redis.io/commands/sort). Ties are broken by the elements' bytes, or keep the container's order, so
 // that a stored result is the same on every node; bytes compare as bytes, never by a locale (pitfall G1).

@@ -9,10 +9,10 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/sorted_set_results.h"
 #include "server/commands/table/sorted_sets.h"
-#include "server/commands/transient_memory.h"
 
 // ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD. Sets are sorted sets whose scores are all 1. Scores are
 // added in the order of the inputs' sizes, as in Redis, since the order decides the last bit of a sum.

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "server/commands/containers.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 
 namespace redraft::commands {
 

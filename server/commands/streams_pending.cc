@@ -6,10 +6,10 @@
 #include "base/check.h"
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/streams.h"
-#include "server/commands/transient_memory.h"
 
 // XPENDING, XCLAIM and XAUTOCLAIM: what was delivered and not acknowledged, and who takes it over.
 

@@ -8,11 +8,11 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/streams.h"
-#include "server/commands/transient_memory.h"
 #include "server/commands/waiters.h"
 
 // XREAD and XREADGROUP. The first is a read: with BLOCK it waits on its own node, without an entry. The second changes

@@ -4,10 +4,10 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/set_options.h"
 #include "server/commands/string_condition.h"
 #include "server/commands/string_text.h"
-#include "server/commands/transient_memory.h"
 
 // Whole values: GET, SET and their variants. Parts of values are in string_ranges.cc, arithmetic in counters.cc, LCS in
 // lcs.cc.

@@ -8,8 +8,8 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
-#include "server/commands/charged_execution.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/charged_execution.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/streams.h"
 

@@ -15,7 +15,7 @@
 #include "resp/parser.h"
 #include "resp/writer.h"
 #include "server/commands/command.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/watch.h"
 #include "server/replica/arrival_times.h"
 #include "server/replica/host.h"

@@ -9,7 +9,7 @@
 #include "resp/reply_reader.h"
 #include "server/commands/context.h"
 #include "server/commands/effects.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/commands/rdb/values.h"
 #include "server/store/store.h"
 

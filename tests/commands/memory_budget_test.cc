@@ -1,6 +1,6 @@
 // The memory budget at apply: which commands are refused, and that every node refuses the same ones.
 
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 
 #include <gtest/gtest.h>
 
@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/commands/memory_claims.h"
-#include "server/commands/transient_memory.h"
+#include "server/commands/memory/memory_claims.h"
+#include "server/commands/memory/transient_memory.h"
 #include "tests/commands/script_runner.h"
 
 namespace redraft::commands {

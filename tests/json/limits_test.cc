@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "server/commands/transient_memory.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/json/edits.h"
 #include "server/json/long_text.h"
 #include "server/json/parse.h"

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "server/commands/context.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/store/store.h"
 
 namespace redraft::json {

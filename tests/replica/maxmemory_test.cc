@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/store/store.h"
 #include "tests/replica/story.h"
 

@@ -7,8 +7,8 @@
 #include "server/commands/arguments.h"
 #include "server/commands/arrays/access.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/table/arrays.h"
-#include "server/commands/transient_memory.h"
 
 namespace redraft::commands {
 namespace {

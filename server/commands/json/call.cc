@@ -6,9 +6,9 @@
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/regex.h"
-#include "server/commands/transient_memory.h"
 #include "server/json/long_text.h"
 
 namespace redraft::commands {

@@ -8,7 +8,7 @@
 #include "resp/number.h"
 #include "server/commands/arrays/access.h"
 #include "server/commands/arrays/doubles.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/rdb/values.h"
 
 namespace redraft::rdb {

@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "resp/number.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/rdb/listpack.h"
 #include "server/commands/rdb/values.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "resp/number.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/rdb/arrays.h"
 #include "server/commands/rdb/compact_hash.h"
 #include "server/commands/rdb/listpack.h"

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "server/commands/transient_memory.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/search/options.h"
 #include "server/search/registry.h"
 #include "server/search/scan/explain.h"

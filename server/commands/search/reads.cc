@@ -9,9 +9,9 @@
 
 #include "server/commands/context.h"
 #include "server/commands/glob.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/table/search.h"
-#include "server/commands/transient_memory.h"
 #include "server/search/options.h"
 #include "server/search/registry.h"
 #include "server/store/store.h"

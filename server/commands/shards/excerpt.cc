@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "resp/reply_reader.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/shards/key_transfer.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"

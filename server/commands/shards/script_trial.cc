@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "server/commands/letter_case.h"
-#include "server/commands/memory_budget.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/memory_budget.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/script_calls.h"
 #include "server/commands/script_run.h"
 #include "server/commands/shards/key_transfer.h"

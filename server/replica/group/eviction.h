@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

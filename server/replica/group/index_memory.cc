@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/scripts.h"
 #include "server/store/slot.h"
 

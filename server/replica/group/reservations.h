@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <deque>
 
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 
 namespace redraft::replica {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
-#include "server/commands/transient_memory.h"
+#include "server/commands/memory/transient_memory.h"
 
 namespace redraft::replica {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "server/commands/letter_case.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/key_transfer.h"
 

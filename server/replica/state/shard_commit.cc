@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/planted.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/scripts.h"
 #include "server/commands/search/changes.h"
 #include "server/replica/state/borrowed_keys.h"

@@ -8,7 +8,7 @@
 #include "base/planted.h"
 #include "server/commands/effects.h"
 #include "server/commands/feature_level.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/shards/key_transfer.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/watch.h"

@@ -7,10 +7,10 @@
 
 #include "base/check.h"
 #include "base/out_of_memory.h"
-#include "server/commands/charged_execution.h"
 #include "server/commands/evict.h"
 #include "server/commands/feature_level.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/charged_execution.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/migrate.h"
 #include "server/commands/populate.h"
 #include "server/commands/replicated.h"

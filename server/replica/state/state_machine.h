@@ -10,7 +10,7 @@
 
 #include "raft/types.h"
 #include "server/commands/acl.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/commands/script_host.h"
 #include "server/replica/apply_record.h"
 #include "server/replica/host.h"

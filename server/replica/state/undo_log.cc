@@ -7,7 +7,7 @@
 #include "base/planted.h"
 #include "server/commands/command_command.h"
 #include "server/commands/effects.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/shard_access.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 #include "server/store/codec.h"
 #include "server/store/journal.h"
 #include "server/store/store.h"

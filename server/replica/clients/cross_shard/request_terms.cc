@@ -7,7 +7,7 @@
 
 #include "base/planted.h"
 #include "resp/number.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/script_shares.h"

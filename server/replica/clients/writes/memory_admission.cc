@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 
 namespace redraft::replica {
 

@@ -4,7 +4,7 @@
 #include <span>
 
 #include "server/commands/json/mset_checks.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/replica/group/group.h"

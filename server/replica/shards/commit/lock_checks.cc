@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/replica/group/index_memory.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/once.h"

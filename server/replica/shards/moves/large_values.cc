@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 #include "server/commands/shards/key_transfer.h"
 
 namespace redraft::replica {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/search/prepared_search.h"
-#include "server/commands/transient_memory.h"
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/shards/services/remote_scans.h"
 #include "server/search/scan/search_request.h"

@@ -1,4 +1,4 @@
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 
 #include <algorithm>
 

@@ -1,11 +1,11 @@
-#include "server/commands/charged_execution.h"
+#include "server/commands/memory/charged_execution.h"
 
 #include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <vector>
 
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 
 namespace redraft::commands {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "server/commands/context.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 
 namespace redraft::commands {
 

@@ -4,7 +4,7 @@
 
 #include "server/commands/context.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_demand.h"
+#include "server/commands/memory/memory_demand.h"
 
 namespace redraft::commands {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 
 namespace redraft::commands {
 

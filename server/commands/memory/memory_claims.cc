@@ -1,4 +1,4 @@
-#include "server/commands/memory_claims.h"
+#include "server/commands/memory/memory_claims.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 
 namespace redraft::commands {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/commands/memory_budget.h"
+#include "server/commands/memory/memory_budget.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/nominal_size.h"
 
 #include <cstddef>
 #include <string_view>

@@ -5,8 +5,8 @@
 
 #include "server/commands/context.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory_demand.h"
-#include "server/commands/nominal_size.h"
+#include "server/commands/memory/memory_demand.h"
+#include "server/commands/memory/nominal_size.h"
 
 namespace redraft::commands {
 
