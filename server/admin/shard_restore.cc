@@ -17,7 +17,7 @@
 #include "server/commands/feature_level.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/tools/directory_owner.h"
 
 namespace redraft::admin {

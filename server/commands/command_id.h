@@ -28,7 +28,7 @@ enum class CommandId : std::uint16_t {
 
   kShardMap = 20,     // a change to what this shard knows of the cluster, or to its own membership
   kCatalog = 21,      // a change to the users and settings that all shards share
-  kShardStep = 22,    // a step of the two-phase commit between shards (state/shard_steps.h)
+  kShardStep = 22,    // a step of the two-phase commit between shards (state/shards/shard_steps.h)
   kShardCommit = 23,  // the decision for a client's cross-shard command, with that command
   kMoveJobs = 24,     // starts or cancels jobs that move slots
 

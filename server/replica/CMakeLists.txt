@@ -19,13 +19,13 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
-  state/config_plan.cc state/config_record.cc state/copy_marks.cc state/map_changes.cc state/map_records.cc
-  state/borrowed_keys.cc state/request_keys.cc state/shard_commit.cc state/shard_entries.cc state/shard_steps.cc
-  state/split_replies.cc state/undo_log.cc state/undoable_scripts.cc
-  state/mixed_commit.cc state/part_runner.cc
+  state/config_plan.cc state/config_record.cc state/shards/copy_marks.cc state/shards/map_changes.cc state/shards/map_records.cc
+  state/shards/borrowed_keys.cc state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc
+  state/shards/split_replies.cc state/shards/undo_log.cc state/shards/undoable_scripts.cc
+  state/shards/mixed_commit.cc state/shards/part_runner.cc
   state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
   state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
-  state/search_changes.cc state/session_requests.cc state/catalog.cc state/move_jobs.cc)
+  state/search_changes.cc state/session_requests.cc state/shards/catalog.cc state/shards/move_jobs.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.

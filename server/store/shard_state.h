@@ -18,14 +18,14 @@ namespace redraft::store {
 struct Decision {
   struct Part {
     std::uint64_t lock_index = 0;  // identifies the participant's lock
-    std::string work;              // encoded as in state/shard_steps.h
+    std::string work;              // encoded as in state/shards/shard_steps.h
 
     void fields(auto& codec) { codec(lock_index, work); }
   };
 
   std::uint64_t token = 0;  // the fencing token of the commit
   std::map<ShardId, Part> parts = {};
-  std::string unjoined_reply = {};  // encoded as in state/split_replies.h; empty for most commands
+  std::string unjoined_reply = {};  // encoded as in state/shards/split_replies.h; empty for most commands
 
   void fields(auto& codec) { codec(token, unjoined_reply, parts); }
 };

@@ -9,7 +9,7 @@
 #include "base/crc32c.h"
 #include "base/hex.h"
 #include "resp/number.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::tools {
 namespace {

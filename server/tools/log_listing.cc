@@ -18,10 +18,10 @@
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/settings/settings_file.h"
 #include "server/replica/state/logged_command.h"
-#include "server/replica/state/mixed_steps.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/search_changes.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/mixed_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "wal/inspect.h"
 
 namespace redraft::tools {

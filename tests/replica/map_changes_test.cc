@@ -1,4 +1,4 @@
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 #include <gtest/gtest.h>
 

@@ -9,9 +9,9 @@
 #include "server/replica/shards/map/control_requests.h"
 #include "server/replica/shards/moves/job_messages.h"
 #include "server/replica/shards/services/scan_messages.h"
-#include "server/replica/state/catalog.h"
-#include "server/replica/state/shard_report.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/catalog.h"
+#include "server/replica/state/shards/shard_report.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 namespace {

@@ -14,7 +14,7 @@
 #include "server/client/wait.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/local/handlers.h"
-#include "server/replica/state/move_jobs.h"
+#include "server/replica/state/shards/move_jobs.h"
 #include "tests/tools/fake_server.h"
 
 namespace redraft::client {

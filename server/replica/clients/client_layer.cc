@@ -5,8 +5,8 @@
 
 #include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/writes/request_encoding.h"
-#include "server/replica/state/call_reply.h"
 #include "server/replica/state/debug_poison.h"
+#include "server/replica/state/shards/call_reply.h"
 
 namespace redraft::replica {
 

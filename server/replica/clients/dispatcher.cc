@@ -7,7 +7,7 @@
 #include "server/commands/hyperloglogs.h"
 #include "server/commands/scripts.h"
 #include "server/commands/streams.h"
-#include "server/replica/state/request_keys.h"
+#include "server/replica/state/shards/request_keys.h"
 
 namespace redraft::replica {
 

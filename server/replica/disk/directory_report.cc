@@ -14,10 +14,10 @@
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/disk/new_cluster.h"
-#include "server/replica/state/copy_marks.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/map_changes.h"
-#include "server/replica/state/replaced_groups.h"
+#include "server/replica/state/shards/copy_marks.h"
+#include "server/replica/state/shards/map_changes.h"
+#include "server/replica/state/shards/replaced_groups.h"
 #include "snapshot/snapshot_directory.h"
 #include "wal/inspect.h"
 

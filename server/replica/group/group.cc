@@ -12,9 +12,9 @@
 #include "server/replica/group/changed_defaults.h"
 #include "server/replica/group/distance.h"
 #include "server/replica/settings/settings_table.h"
-#include "server/replica/state/map_changes.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
+#include "server/replica/state/shards/map_changes.h"
 #include "server/replica/state/user_changes.h"
 #include "server/replica/version.h"
 

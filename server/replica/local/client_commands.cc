@@ -5,7 +5,7 @@
 #include "server/commands/table/connection.h"
 #include "server/replica/local/client_filter.h"
 #include "server/replica/local/handlers.h"
-#include "server/replica/state/replaced_groups.h"
+#include "server/replica/state/shards/replaced_groups.h"
 #include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica::local {

@@ -7,8 +7,8 @@
 
 #include "server/replica/local/actions.h"
 #include "server/replica/session.h"
-#include "server/replica/state/move_jobs.h"
-#include "server/replica/state/shard_report.h"
+#include "server/replica/state/shards/move_jobs.h"
+#include "server/replica/state/shards/shard_report.h"
 
 namespace redraft::replica::local {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/replica/local/node_view.h"
-#include "server/replica/state/shard_report.h"
+#include "server/replica/state/shards/shard_report.h"
 #include "server/store/slot_set.h"
 
 namespace redraft::replica::local {

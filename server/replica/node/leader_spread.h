@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "raft/raft.h"
-#include "server/replica/state/shard_report.h"
+#include "server/replica/state/shards/shard_report.h"
 
 namespace redraft::replica {
 

@@ -10,7 +10,7 @@
 #include "raft/configuration.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/host.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "server/commands/waiters.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

@@ -11,7 +11,7 @@
 #include "base/planted.h"
 #include "resp/number.h"
 #include "server/commands/feature_level.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 namespace {

@@ -20,7 +20,7 @@
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/replies.h"
 #include "server/replica/state/session_marks.h"
-#include "server/replica/state/shard_entries.h"
+#include "server/replica/state/shards/shard_entries.h"
 #include "server/replica/state/skipped_commands.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"

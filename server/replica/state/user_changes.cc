@@ -4,10 +4,10 @@
 #include <map>
 #include <utility>
 
-#include "server/replica/state/catalog.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/queued_changes.h"
+#include "server/replica/state/shards/catalog.h"
 
 namespace redraft::replica {
 namespace {

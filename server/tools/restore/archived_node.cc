@@ -12,7 +12,7 @@
 #include "base/hex.h"
 #include "raft/stored.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 #include "server/tools/restore/snapshot_head.h"
 
 namespace redraft::tools {

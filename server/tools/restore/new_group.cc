@@ -11,8 +11,8 @@
 #include "server/commands/feature_level.h"
 #include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/map_changes.h"
-#include "server/replica/state/replaced_groups.h"
+#include "server/replica/state/shards/map_changes.h"
+#include "server/replica/state/shards/replaced_groups.h"
 #include "server/tools/restore/lineage.h"
 
 namespace redraft::tools {

@@ -10,8 +10,8 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/replica/disk/new_cluster.h"
-#include "server/replica/state/map_records.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/map_records.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "server/tools/restore/source.h"
 
 namespace redraft::tools {

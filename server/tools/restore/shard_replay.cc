@@ -8,8 +8,8 @@
 
 #include "server/commands/feature_level.h"
 #include "server/replica/disk/snapshot_files.h"
-#include "server/replica/state/catalog.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/catalog.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::tools {

@@ -7,7 +7,7 @@
 #include <system_error>
 
 #include "resp/number.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/tools/backup_manifest.h"
 #include "server/tools/restore/archive_source.h"
 #include "server/tools/restore/backup_source.h"

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "server/store/shard_state.h"
 #include "tests/sim/world.h"
 

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/shards/borrowed_keys.h"
 #include "server/store/slot.h"
 
 namespace redraft::sim::shards {

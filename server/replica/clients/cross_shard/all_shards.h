@@ -8,7 +8,7 @@
 
 #include "server/commands/command.h"
 #include "server/replica/shards/link/shard_network.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

@@ -11,7 +11,7 @@
 #include "server/commands/command.h"
 #include "server/replica/shards/commit/commit_protocol.h"
 #include "server/replica/shards/commit/whole_shards.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 namespace {

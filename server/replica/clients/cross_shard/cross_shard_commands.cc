@@ -13,8 +13,8 @@
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/shards/commit/whole_shards.h"
-#include "server/replica/state/borrowed_keys.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/borrowed_keys.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/search/registry.h"
 
 namespace redraft::replica {

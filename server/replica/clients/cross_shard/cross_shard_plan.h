@@ -13,7 +13,7 @@
 #include "server/replica/clients/cross_shard/split_plan.h"
 #include "server/replica/session.h"
 #include "server/replica/shards/commit/attempts.h"
-#include "server/replica/state/request_keys.h"
+#include "server/replica/state/shards/request_keys.h"
 
 namespace redraft::replica {
 

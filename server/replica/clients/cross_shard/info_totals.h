@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 

@@ -7,7 +7,7 @@
 #include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/shards/commit/fetched_values.h"
-#include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/shards/borrowed_keys.h"
 
 namespace redraft::replica {
 

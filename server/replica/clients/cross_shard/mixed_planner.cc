@@ -9,7 +9,7 @@
 #include "server/commands/shards/key_uses.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/mixed_steps.h"
+#include "server/replica/state/shards/mixed_steps.h"
 
 namespace redraft::replica {
 

@@ -9,7 +9,7 @@
 #include "server/commands/scripts.h"
 #include "server/commands/shards/script_trial.h"
 #include "server/commands/shards/shard_access.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 namespace {

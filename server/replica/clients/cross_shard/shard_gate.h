@@ -10,7 +10,7 @@
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/shards/commit/commit_protocol.h"
-#include "server/replica/state/request_keys.h"
+#include "server/replica/state/shards/request_keys.h"
 
 namespace redraft::replica {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/commands/command.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 #include "server/store/slot_table.h"
 
 namespace redraft::replica {

@@ -9,7 +9,7 @@
 #include "server/commands/scripts.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/lookahead.h"
-#include "server/replica/state/request_keys.h"
+#include "server/replica/state/shards/request_keys.h"
 
 namespace redraft::replica {
 namespace {

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/state/once.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 

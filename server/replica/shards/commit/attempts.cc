@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/planted.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 

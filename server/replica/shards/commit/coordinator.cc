@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/planted.h"
-#include "server/replica/state/map_records.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/map_records.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 

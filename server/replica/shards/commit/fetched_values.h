@@ -7,7 +7,7 @@
 #include <string>
 
 #include "server/commands/shards/excerpt.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

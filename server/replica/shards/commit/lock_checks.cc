@@ -7,7 +7,7 @@
 #include "server/replica/group/index_memory.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/once.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 

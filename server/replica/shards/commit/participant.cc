@@ -11,7 +11,7 @@
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/shards/commit/whole_shards.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 

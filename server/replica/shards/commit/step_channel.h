@@ -8,7 +8,7 @@
 #include "server/replica/group/group.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/replica/shards/lock_ages.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 

@@ -14,8 +14,8 @@
 #include "server/replica/group/group.h"
 #include "server/replica/shards/link/shard_router.h"
 #include "server/replica/shards/shard_map.h"
-#include "server/replica/state/call_reply.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/call_reply.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 

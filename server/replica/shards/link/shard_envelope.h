@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "server/replica/shards/link/shard_network.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 

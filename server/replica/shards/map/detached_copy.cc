@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "server/replica/peers/fence.h"
 #include "server/replica/shards/map/reattachment.h"
-#include "server/replica/state/copy_marks.h"
+#include "server/replica/state/shards/copy_marks.h"
 
 namespace redraft::replica {
 

@@ -9,7 +9,7 @@
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
 #include "server/replica/peers/membership.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 namespace {

@@ -8,8 +8,8 @@
 #include "base/little_endian.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
-#include "server/replica/state/map_changes.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/map_changes.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 namespace {

@@ -9,7 +9,7 @@
 #include "base/planted.h"
 #include "server/replica/group/group.h"
 #include "server/replica/peers/founding.h"
-#include "server/replica/state/replaced_groups.h"
+#include "server/replica/state/shards/replaced_groups.h"
 
 namespace redraft::replica {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "base/random.h"
 #include "server/replica/group/group.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 namespace {

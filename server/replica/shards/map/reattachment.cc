@@ -11,8 +11,8 @@
 #include "base/little_endian.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/shards/map/slot_claims.h"
-#include "server/replica/state/catalog.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/catalog.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 namespace {

@@ -8,7 +8,7 @@
 #include "server/commands/feature_level.h"
 #include "server/replica/cluster_errors.h"
 #include "server/replica/group/group.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 namespace {

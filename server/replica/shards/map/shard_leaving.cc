@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/replica/peers/membership.h"
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 namespace redraft::replica {
 namespace {

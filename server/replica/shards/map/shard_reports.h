@@ -8,7 +8,7 @@
 
 #include "server/replica/shards/lock_ages.h"
 #include "server/replica/shards/shard_map.h"
-#include "server/replica/state/shard_report.h"
+#include "server/replica/state/shards/shard_report.h"
 
 namespace redraft::replica {
 

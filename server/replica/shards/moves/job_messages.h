@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/replica/shards/link/shard_calls.h"
-#include "server/replica/state/move_jobs.h"
+#include "server/replica/state/shards/move_jobs.h"
 
 // The requests on ShardChannel::kJobs, and their results.
 

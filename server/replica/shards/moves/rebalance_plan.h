@@ -4,7 +4,7 @@
 #include <map>
 #include <vector>
 
-#include "server/replica/state/move_jobs.h"
+#include "server/replica/state/shards/move_jobs.h"
 
 namespace redraft::replica {
 

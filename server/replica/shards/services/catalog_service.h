@@ -10,7 +10,7 @@
 
 #include "server/replica/cluster_id.h"
 #include "server/replica/shards/link/shard_calls.h"
-#include "server/replica/state/catalog.h"
+#include "server/replica/state/shards/catalog.h"
 #include "server/replica/state/user_changes.h"
 
 namespace redraft::replica {

@@ -8,7 +8,7 @@
 #include "server/commands/search/changes.h"
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/entry_payload.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/search/registry.h"
 
 namespace redraft::replica {

@@ -5,7 +5,7 @@
 
 #include "base/crc32c.h"
 #include "server/commands/feature_level.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "server/search/registry.h"
 
 namespace redraft::replica {

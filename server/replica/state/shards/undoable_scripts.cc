@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "server/commands/scripts.h"
-#include "server/replica/state/part_runner.h"
 #include "server/replica/state/queued_changes.h"
-#include "server/replica/state/shard_entries.h"
+#include "server/replica/state/shards/part_runner.h"
+#include "server/replica/state/shards/shard_entries.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

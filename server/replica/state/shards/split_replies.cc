@@ -1,4 +1,4 @@
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/split_replies.h"
 
 #include <algorithm>
 

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "server/commands/context.h"
-#include "server/replica/state/mixed_steps.h"
 #include "server/replica/state/replies.h"
+#include "server/replica/state/shards/mixed_steps.h"
 
 namespace redraft::replica {
 

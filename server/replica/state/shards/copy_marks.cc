@@ -1,7 +1,7 @@
-#include "server/replica/state/copy_marks.h"
+#include "server/replica/state/shards/copy_marks.h"
 
 #include "base/hex.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
 namespace {

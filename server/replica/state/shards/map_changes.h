@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 namespace redraft::store {
 class Store;

@@ -1,4 +1,4 @@
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_records.h"
 
 #include <algorithm>
 #include <tuple>

@@ -1,10 +1,10 @@
-#include "server/replica/state/map_changes.h"
+#include "server/replica/state/shards/map_changes.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "server/commands/feature_level.h"
-#include "server/replica/state/copy_marks.h"
+#include "server/replica/state/shards/copy_marks.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

@@ -1,4 +1,4 @@
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 #include <array>
 

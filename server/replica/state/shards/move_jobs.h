@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/replica/state/call_reply.h"
+#include "server/replica/state/shards/call_reply.h"
 #include "server/store/shard_state.h"
 
 namespace redraft::replica {

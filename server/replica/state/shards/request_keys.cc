@@ -1,4 +1,4 @@
-#include "server/replica/state/request_keys.h"
+#include "server/replica/state/shards/request_keys.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "server/replica/state/catalog.h"
+#include "server/replica/state/shards/catalog.h"
 
 #include <algorithm>
 #include <map>
@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "server/replica/settings/settings_table.h"
 #include "server/replica/settings/shared_setting.h"
-#include "server/replica/state/call_reply.h"
-#include "server/replica/state/map_records.h"
 #include "server/replica/state/own_users.h"
-#include "server/replica/state/replaced_groups.h"
 #include "server/replica/state/replies.h"
+#include "server/replica/state/shards/call_reply.h"
+#include "server/replica/state/shards/map_records.h"
+#include "server/replica/state/shards/replaced_groups.h"
 #include "server/search/registry.h"
 
 namespace redraft::replica {

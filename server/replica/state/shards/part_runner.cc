@@ -1,11 +1,11 @@
-#include "server/replica/state/part_runner.h"
+#include "server/replica/state/shards/part_runner.h"
 
 #include <optional>
 #include <vector>
 
 #include "base/check.h"
 #include "server/commands/effects.h"
-#include "server/replica/state/shard_entries.h"
+#include "server/replica/state/shards/shard_entries.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

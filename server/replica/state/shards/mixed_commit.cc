@@ -14,11 +14,11 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/shards/key_uses.h"
 #include "server/commands/streams.h"
-#include "server/replica/state/borrowed_keys.h"
-#include "server/replica/state/part_runner.h"
-#include "server/replica/state/shard_commit.h"
-#include "server/replica/state/shard_entries.h"
-#include "server/replica/state/split_replies.h"
+#include "server/replica/state/shards/borrowed_keys.h"
+#include "server/replica/state/shards/part_runner.h"
+#include "server/replica/state/shards/shard_commit.h"
+#include "server/replica/state/shards/shard_entries.h"
+#include "server/replica/state/shards/split_replies.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "server/replica/state/borrowed_keys.h"
-#include "server/replica/state/shard_steps.h"
+#include "server/replica/state/shards/borrowed_keys.h"
+#include "server/replica/state/shards/shard_steps.h"
 
 namespace redraft::replica {
 

@@ -1,4 +1,4 @@
-#include "server/replica/state/borrowed_keys.h"
+#include "server/replica/state/shards/borrowed_keys.h"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-#include "server/replica/state/shard_entries.h"
+#include "server/replica/state/shards/shard_entries.h"
 
 #include <algorithm>
 #include <set>
@@ -12,8 +12,8 @@
 #include "server/commands/shards/key_transfer.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/watch.h"
-#include "server/replica/state/map_changes.h"
-#include "server/replica/state/map_records.h"
+#include "server/replica/state/shards/map_changes.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/replica/state/state_machine.h"
 #include "server/search/registry.h"
 

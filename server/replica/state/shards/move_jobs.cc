@@ -1,4 +1,4 @@
-#include "server/replica/state/move_jobs.h"
+#include "server/replica/state/shards/move_jobs.h"
 
 #include <fmt/core.h>
 
