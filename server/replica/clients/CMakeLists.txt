@@ -2,8 +2,8 @@
 add_library(clients
   administration.cc backpressure.cc client_input.cc client_layer.cc client_output.cc client_pause.cc closer.cc
   command_names.cc config_sync.cc dismissal.cc dispatcher.cc events.cc inner_runs.cc leader_wait.cc local_commands.cc
-  proxied_clients.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
-  cluster_view.cc identity_gate.cc proxy_proofs.cc proxy_sessions.cc shared_settings.cc startup_wait.cc users.cc
+  proxy/proxied_clients.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
+  proxy/cluster_view.cc identity_gate.cc proxy/proxy_proofs.cc proxy/proxy_sessions.cc shared_settings.cc startup_wait.cc users.cc
   writes/applied_replies.cc writes/forwarded_changes.cc writes/idempotency.cc writes/lost_writes.cc
   writes/memory_admission.cc writes/migrations.cc writes/min_replicas.cc writes/proposer.cc writes/request_encoding.cc
   writes/transactions.cc writes/watched_keys.cc writes/writes.cc

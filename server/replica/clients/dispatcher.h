@@ -8,7 +8,7 @@
 #include "server/replica/clients/cross_shard/key_router.h"
 #include "server/replica/clients/cross_shard/proxy_limits.h"
 #include "server/replica/clients/local_commands.h"
-#include "server/replica/clients/proxy_sessions.h"
+#include "server/replica/clients/proxy/proxy_sessions.h"
 #include "server/replica/clients/reads/reads.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"

@@ -13,7 +13,7 @@
 #include "server/replica/clients/command_names.h"
 #include "server/replica/clients/config_sync.h"
 #include "server/replica/clients/identity_gate.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/scripts.h"

@@ -115,8 +115,8 @@ class Actions {
   // RESET: drops the transaction, watched keys, subscriptions, tracking and MONITOR of the session, and its login.
   virtual void forget_connection_state(Session& session) = 0;
 
-  // Proxied connections (clients/proxied_clients.h): answers CLIENT PROXIED, and notes that an existing client has
-  // become the target of CLIENT TRACKING REDIRECT.
+  // Proxied connections (clients/proxy/proxied_clients.h): answers CLIENT PROXIED, and notes that an existing client
+  // has become the target of CLIENT TRACKING REDIRECT.
   virtual void serve_proxy(Session& /*session*/, std::span<const std::string_view> /*arguments*/, resp::Writer& reply) {
     reply.error("ERR syntax error");
   }

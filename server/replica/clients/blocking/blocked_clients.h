@@ -9,7 +9,7 @@
 #include "server/commands/context.h"
 #include "server/commands/waiters.h"
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/reads/reply_order.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/writes/proposer.h"

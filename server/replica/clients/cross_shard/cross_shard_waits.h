@@ -11,7 +11,7 @@
 
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/cross_shard/blocking_request.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/shards/commit/commit_protocol.h"

@@ -14,7 +14,7 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/cross_shard/shard_gate.h"
 #include "server/replica/clients/events.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/running_command.h"
 #include "server/replica/clients/search/searches.h"

@@ -10,7 +10,7 @@
 #include "server/replica/clients/blocking/blocked_clients.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/events.h"
-#include "server/replica/clients/proxy_sessions.h"
+#include "server/replica/clients/proxy/proxy_sessions.h"
 #include "server/replica/clients/reads/reply_order.h"
 #include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/running_command.h"

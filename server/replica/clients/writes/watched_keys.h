@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 
 namespace redraft::replica {
 

@@ -5,7 +5,7 @@
 
 #include "server/replica/clients/backpressure.h"
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/proxy_sessions.h"
+#include "server/replica/clients/proxy/proxy_sessions.h"
 #include "server/replica/clients/redirects.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/writes/idempotency.h"

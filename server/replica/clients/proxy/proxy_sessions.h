@@ -8,7 +8,7 @@
 
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/clients/writes/proposer.h"
 #include "server/replica/clients/writes/watched_keys.h"

@@ -1,4 +1,4 @@
-#include "server/replica/clients/cluster_view.h"
+#include "server/replica/clients/proxy/cluster_view.h"
 
 #include <fmt/core.h>
 

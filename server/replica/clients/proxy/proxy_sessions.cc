@@ -1,4 +1,4 @@
-#include "server/replica/clients/proxy_sessions.h"
+#include "server/replica/clients/proxy/proxy_sessions.h"
 
 #include <fmt/core.h>
 

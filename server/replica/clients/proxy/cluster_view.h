@@ -4,7 +4,7 @@
 
 #include "resp/writer.h"
 #include "server/replica/clients/client_services.h"
-#include "server/replica/clients/proxy_proofs.h"
+#include "server/replica/clients/proxy/proxy_proofs.h"
 #include "server/replica/shards/link/shard_network.h"
 
 namespace redraft::replica {

@@ -1,4 +1,4 @@
-#include "server/replica/clients/proxied_clients.h"
+#include "server/replica/clients/proxy/proxied_clients.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "server/replica/clients/proxy_proofs.h"
+#include "server/replica/clients/proxy/proxy_proofs.h"
 
 #include <fmt/core.h>
 
