@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "base/file_system.h"
-#include "server/replica/disk/archive_feed.h"
-#include "server/replica/disk/archiver.h"
+#include "server/replica/disk/archive/archive_feed.h"
+#include "server/replica/disk/archive/archiver.h"
 
 namespace redraft::net {
 

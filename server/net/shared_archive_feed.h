@@ -2,7 +2,7 @@
 
 #include <mutex>
 
-#include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive/archive_feed.h"
 
 namespace redraft::net {
 

@@ -30,10 +30,10 @@ target_link_libraries(state PUBLIC settings commands store raft resp basics PRIV
 
 # The data directory.
 add_library(disk
-  disk/archive.cc disk/archive_contents.cc disk/archive_feed.cc disk/archive_folder.cc disk/archive_log.cc
-  disk/archive_manifest.cc disk/archive_restore.cc disk/archiver.cc disk/commit_filter.cc
+  disk/archive/archive.cc disk/archive/archive_contents.cc disk/archive/archive_feed.cc disk/archive/archive_folder.cc disk/archive/archive_log.cc
+  disk/archive/archive_manifest.cc disk/archive/archive_restore.cc disk/archive/archiver.cc disk/archive/commit_filter.cc
   disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/graph_files.cc
-  disk/legacy_archive.cc
+  disk/archive/legacy_archive.cc
   disk/incoming_directory.cc disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc
   disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc)

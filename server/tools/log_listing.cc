@@ -13,7 +13,7 @@
 #include "resp/number.h"
 #include "server/commands/command.h"
 #include "server/commands/letter_case.h"
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "server/replica/disk/committed_entry_reader.h"
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/settings/settings_file.h"

@@ -14,7 +14,7 @@
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
 #include "server/replica/cluster_id.h"
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "server/replica/disk/directory_report.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/log_listing.h"

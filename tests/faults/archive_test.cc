@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "tests/faults/archiving_node.h"
 
 namespace redraft::replica {

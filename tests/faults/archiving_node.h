@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "server/replica/disk/archive_feed.h"
-#include "server/replica/disk/archiver.h"
+#include "server/replica/disk/archive/archive_feed.h"
+#include "server/replica/disk/archive/archiver.h"
 #include "server/replica/state/entry_payload.h"
 #include "tests/faults/storage_kit.h"
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "raft/raft.h"
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::sim {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "server/replica/disk/archiver.h"
+#include "server/replica/disk/archive/archiver.h"
 #include "tests/base/fault_file_system.h"
 #include "tests/base/random.h"
 

@@ -7,7 +7,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "raft/types.h"
-#include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive/archive_feed.h"
 #include "server/replica/disk/disk_reserve.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"

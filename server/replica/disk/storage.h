@@ -14,7 +14,7 @@
 #include "raft/restored.h"
 #include "raft/types.h"
 #include "server/replica/cluster_id.h"
-#include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive/archive_feed.h"
 #include "server/replica/disk/disk_reserve.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive/archive_feed.h"
 #include "server/replica/group/read_rounds.h"
 #include "server/replica/group/snapshots.h"
 #include "server/replica/host.h"

@@ -8,7 +8,7 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "server/replica/state/shards/copy_marks.h"
 #include "server/store/shard_state.h"
 

@@ -10,9 +10,9 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
-#include "server/replica/disk/archive_feed.h"
-#include "server/replica/disk/archive_folder.h"
-#include "server/replica/disk/commit_filter.h"
+#include "server/replica/disk/archive/archive_feed.h"
+#include "server/replica/disk/archive/archive_folder.h"
+#include "server/replica/disk/archive/commit_filter.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {

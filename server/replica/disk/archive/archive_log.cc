@@ -1,4 +1,4 @@
-#include "server/replica/disk/archive_log.h"
+#include "server/replica/disk/archive/archive_log.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 
 #include <fmt/core.h>
 
@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/format_utc.h"
-#include "server/replica/disk/legacy_archive.h"
+#include "server/replica/disk/archive/legacy_archive.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {

@@ -1,4 +1,4 @@
-#include "server/replica/disk/archive_manifest.h"
+#include "server/replica/disk/archive/archive_manifest.h"
 
 #include <algorithm>
 #include <sstream>

@@ -1,4 +1,4 @@
-#include "server/replica/disk/commit_filter.h"
+#include "server/replica/disk/archive/commit_filter.h"
 
 #include <utility>
 

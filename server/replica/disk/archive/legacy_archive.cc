@@ -1,4 +1,4 @@
-#include "server/replica/disk/legacy_archive.h"
+#include "server/replica/disk/archive/legacy_archive.h"
 
 #include <optional>
 

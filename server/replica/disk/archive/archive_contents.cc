@@ -1,4 +1,4 @@
-#include "server/replica/disk/archive_contents.h"
+#include "server/replica/disk/archive/archive_contents.h"
 
 #include <fmt/core.h>
 

@@ -11,7 +11,7 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
-#include "server/replica/disk/archive_contents.h"
+#include "server/replica/disk/archive/archive_contents.h"
 #include "snapshot/snapshot_reader.h"
 
 namespace redraft::replica {

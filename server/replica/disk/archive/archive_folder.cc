@@ -1,10 +1,10 @@
-#include "server/replica/disk/archive_folder.h"
+#include "server/replica/disk/archive/archive_folder.h"
 
 #include <algorithm>
 #include <array>
 #include <string_view>
 
-#include "server/replica/disk/legacy_archive.h"
+#include "server/replica/disk/archive/legacy_archive.h"
 #include "snapshot/codec.h"
 
 namespace redraft::replica {

@@ -8,7 +8,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "raft/types.h"
-#include "server/replica/disk/archive_contents.h"
+#include "server/replica/disk/archive/archive_contents.h"
 #include "server/replica/disk/new_cluster.h"
 
 // Finds, restores and checks an archive (docs/operate/backup.md).

@@ -1,4 +1,4 @@
-#include "server/replica/disk/archive_feed.h"
+#include "server/replica/disk/archive/archive_feed.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "server/replica/disk/archiver.h"
+#include "server/replica/disk/archive/archiver.h"
 
 #include <fmt/core.h>
 
@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/format_utc.h"
-#include "server/replica/disk/archive.h"
+#include "server/replica/disk/archive/archive.h"
 #include "server/replica/disk/write_access.h"
 
 namespace redraft::replica {

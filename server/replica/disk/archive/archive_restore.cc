@@ -7,8 +7,8 @@
 
 #include "base/crc32c.h"
 #include "base/format_utc.h"
-#include "server/replica/disk/archive.h"
-#include "server/replica/disk/legacy_archive.h"
+#include "server/replica/disk/archive/archive.h"
+#include "server/replica/disk/archive/legacy_archive.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/skipped_commands.h"
 #include "snapshot/codec.h"

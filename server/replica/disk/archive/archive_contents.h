@@ -7,8 +7,8 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/replica/archive_view.h"
-#include "server/replica/disk/archive_log.h"
-#include "server/replica/disk/archive_manifest.h"
+#include "server/replica/disk/archive/archive_log.h"
+#include "server/replica/disk/archive/archive_manifest.h"
 #include "wal/piece.h"
 
 namespace redraft::replica {
