@@ -20,7 +20,7 @@
 #include "base/out_of_memory.h"
 #include "server/net/keepalive_thread.h"
 #include "server/net/signal_stack.h"
-#include "server/replica/group/poison_reads.h"
+#include "server/replica/group/poison/poison_reads.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/version.h"
 

@@ -53,7 +53,7 @@ add_library(group
   group/audit.cc group/changed_defaults.cc group/command_costs.cc group/consistency_check.cc
   group/distance.cc group/eviction.cc group/reservations.cc
   group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
-  group/machine_memory.cc group/poison_reads.cc group/poison_recovery.cc group/skip_decisions.cc
+  group/machine_memory.cc group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc
   group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/start_over.cc
   group/graph_builder.cc group/index_memory.cc group/index_scan.cc group/search_scans.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)

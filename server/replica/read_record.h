@@ -19,7 +19,7 @@ struct ReadId {
 };
 
 // The part of the apply record that is about reads. It outlives the process and must stay trivially copyable.
-// PoisonReads (group/poison_reads.h) holds the rules, and is the only class that changes it.
+// PoisonReads (group/poison/poison_reads.h) holds the rules, and is the only class that changes it.
 struct ReadRecord {
   static constexpr std::size_t kEntriesMax = 256;
   static constexpr std::size_t kTrapWordMax = 32;

@@ -6,7 +6,7 @@
 
 #include "server/commands/feature_level.h"
 #include "server/replica/apply_record.h"
-#include "server/replica/group/halt_report.h"
+#include "server/replica/group/poison/halt_report.h"
 #include "tests/replica/story.h"
 
 namespace redraft::sim {

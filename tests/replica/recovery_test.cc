@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <deque>
 
-#include "server/replica/group/poison_reads.h"
+#include "server/replica/group/poison/poison_reads.h"
 #include "tests/replica/story.h"
 
 namespace redraft::sim {

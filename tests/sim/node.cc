@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "raft/raft.h"
-#include "server/replica/group/poison_reads.h"
+#include "server/replica/group/poison/poison_reads.h"
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/peers/peer_status.h"
 

@@ -17,7 +17,7 @@
 #include "server/replica/group/machine_memory.h"
 #include "server/replica/group/memory_limiter.h"
 #include "server/replica/group/pipeline.h"
-#include "server/replica/group/poison_recovery.h"
+#include "server/replica/group/poison/poison_recovery.h"
 #include "server/replica/group/read_rounds.h"
 #include "server/replica/group/replicated_log.h"
 #include "server/replica/group/snapshots.h"

@@ -6,7 +6,7 @@
 
 #include "server/replica/apply_record.h"
 #include "server/replica/clients/client_layer.h"
-#include "server/replica/group/poison_recovery.h"
+#include "server/replica/group/poison/poison_recovery.h"
 
 namespace redraft::replica {
 

@@ -29,8 +29,8 @@ enum FrameKind : char {
   kChangeAnswer = 16,    // refused: u64 request, text
   kAuditReport = 17,     // u64 index of the audit entry, the digest
   kAddress = 18,         // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
-  kHaltReport = 20,      // group/halt_report.h; from feature level 3
-  kPoisonReads = 24,     // group/poison_reads.cc; from feature level 4
+  kHaltReport = 20,      // group/poison/halt_report.h; from feature level 3
+  kPoisonReads = 24,     // group/poison/poison_reads.cc; from feature level 4
   kIdentityReport = 25,  // shards/map/identity_check.cc; from feature level 4
   kDrain = 30,           // CLUSTER DRAIN for the receiver: u8 drained; from feature level 4
   // The following frames are sent only on links between shards, where no others follow the handshake.

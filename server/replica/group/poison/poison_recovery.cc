@@ -1,4 +1,4 @@
-#include "server/replica/group/poison_recovery.h"
+#include "server/replica/group/poison/poison_recovery.h"
 
 #include <fmt/core.h>
 

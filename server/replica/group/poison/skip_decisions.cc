@@ -1,4 +1,4 @@
-#include "server/replica/group/skip_decisions.h"
+#include "server/replica/group/poison/skip_decisions.h"
 
 #include <algorithm>
 

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "server/replica/apply_record.h"
-#include "server/replica/group/halt_report.h"
-#include "server/replica/group/poison_reads.h"
+#include "server/replica/group/poison/halt_report.h"
+#include "server/replica/group/poison/poison_reads.h"
+#include "server/replica/group/poison/skip_decisions.h"
 #include "server/replica/group/replicated_log.h"
-#include "server/replica/group/skip_decisions.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/peers.h"
 #include "server/replica/poison_view.h"

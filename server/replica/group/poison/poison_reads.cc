@@ -1,4 +1,4 @@
-#include "server/replica/group/poison_reads.h"
+#include "server/replica/group/poison/poison_reads.h"
 
 #include <fmt/core.h>
 #include <xxhash.h>
