@@ -40,7 +40,7 @@
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/version.h"
-#include "server/tools/backup_tool.h"
+#include "server/tools/backup/backup_tool.h"
 #include "server/tools/exporter.h"
 #include "server/tools/importer.h"
 #include "server/tools/offline_tools.h"

@@ -12,7 +12,7 @@
 #include "server/admin/restore_cluster.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
-#include "server/tools/backup_tool.h"
+#include "server/tools/backup/backup_tool.h"
 #include "server/tools/exporter.h"
 #include "server/tools/importer.h"
 #include "server/tools/offline_tools.h"

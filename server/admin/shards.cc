@@ -9,7 +9,7 @@
 
 #include "server/client/topology.h"
 #include "server/http/units.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 namespace redraft::admin {
 namespace {

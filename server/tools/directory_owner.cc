@@ -8,7 +8,7 @@
 #include <cstring>
 #include <system_error>
 
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 namespace redraft::tools {
 

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "resp/request.h"
+#include "server/tools/backup/shard_snapshots.h"
+#include "server/tools/backup/sync_reply.h"
 #include "server/tools/module_notes.h"
 #include "server/tools/output_file.h"
 #include "server/tools/rdb_joiner.h"
-#include "server/tools/shard_snapshots.h"
-#include "server/tools/sync_reply.h"
 #include "server/tools/tool_options.h"
 
 namespace redraft::tools {

@@ -18,7 +18,7 @@
 #include "resp/number.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/restore/new_group.h"
 

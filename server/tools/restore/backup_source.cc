@@ -8,7 +8,7 @@
 #include "base/format_utc.h"
 #include "base/hex.h"
 #include "raft/stored.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 #include "server/tools/restore/backup_stream.h"
 #include "server/tools/restore/lineage.h"
 #include "server/tools/restore/new_group.h"

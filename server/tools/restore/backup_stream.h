@@ -9,7 +9,7 @@
 
 #include "base/file_system.h"
 #include "base/result.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 // The backup of several shards as one file: a heading, the shards' snapshots, the manifest, and the manifest's size
 // (docs/internals/shard-backups.md).

@@ -8,7 +8,7 @@
 
 #include "resp/number.h"
 #include "server/replica/state/shards/map_records.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 #include "server/tools/restore/archive_source.h"
 #include "server/tools/restore/backup_source.h"
 #include "server/tools/utc_time.h"

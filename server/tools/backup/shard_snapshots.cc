@@ -1,4 +1,4 @@
-#include "server/tools/shard_snapshots.h"
+#include "server/tools/backup/shard_snapshots.h"
 
 #include <fmt/core.h>
 
@@ -10,7 +10,7 @@
 
 #include "resp/request.h"
 #include "server/client/wait.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 namespace redraft::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/tools/backup_directory.h"
+#include "server/tools/backup/backup_directory.h"
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -7,7 +7,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "base/unique_fd.h"
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 namespace redraft::tools {
 

@@ -1,4 +1,4 @@
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 
 #include <fmt/core.h>
 

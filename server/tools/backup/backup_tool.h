@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/tools/backup_manifest.h"
+#include "server/tools/backup/backup_manifest.h"
 #include "server/tools/progress.h"
 #include "server/tools/tool_options.h"
 

@@ -1,4 +1,4 @@
-#include "server/tools/backup_tool.h"
+#include "server/tools/backup/backup_tool.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
@@ -16,12 +16,12 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/net/entropy.h"
-#include "server/tools/backup_directory.h"
+#include "server/tools/backup/backup_directory.h"
+#include "server/tools/backup/shard_snapshots.h"
+#include "server/tools/backup/sync_reply.h"
 #include "server/tools/output_file.h"
 #include "server/tools/restore/backup_source.h"
 #include "server/tools/restore/backup_stream.h"
-#include "server/tools/shard_snapshots.h"
-#include "server/tools/sync_reply.h"
 #include "server/tools/tool_options.h"
 #include "snapshot/stream_check.h"
 
