@@ -44,7 +44,7 @@
 #include "server/tools/exporter.h"
 #include "server/tools/importer.h"
 #include "server/tools/offline_tools.h"
-#include "server/tools/restore_tool.h"
+#include "server/tools/restore/restore_tool.h"
 #include "server/tools/server_usage.h"
 
 namespace {

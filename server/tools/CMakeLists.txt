@@ -1,7 +1,7 @@
 # Import, export, backup, restore, check, dump-log and recover, for redraft-admin and as modes of redraft-server.
 add_library(tools
   backup/backup_tool.cc directory_owner.cc exporter.cc importer.cc module_notes.cc log_listing.cc offline_tools.cc output_file.cc
-  restore_tool.cc server_usage.cc tool_options.cc utc_time.cc
+  restore/restore_tool.cc server_usage.cc tool_options.cc utc_time.cc
   backup/backup_directory.cc backup/backup_manifest.cc rdb_joiner.cc backup/shard_snapshots.cc)
 target_sources(tools PRIVATE
   restore/archive_check.cc restore/archive_source.cc restore/archived_cluster.cc restore/archived_node.cc

@@ -1,4 +1,4 @@
-#include "server/tools/restore_tool.h"
+#include "server/tools/restore/restore_tool.h"
 
 #include <fmt/core.h>
 #include <sys/stat.h>
