@@ -41,11 +41,11 @@
 #include "server/replica/state/password_hash.h"
 #include "server/replica/version.h"
 #include "server/tools/backup/backup_tool.h"
-#include "server/tools/exporter.h"
-#include "server/tools/importer.h"
 #include "server/tools/offline_tools.h"
 #include "server/tools/restore/restore_tool.h"
 #include "server/tools/server_usage.h"
+#include "server/tools/transfer/exporter.h"
+#include "server/tools/transfer/importer.h"
 
 namespace {
 

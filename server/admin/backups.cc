@@ -13,10 +13,10 @@
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
 #include "server/tools/backup/backup_tool.h"
-#include "server/tools/exporter.h"
-#include "server/tools/importer.h"
 #include "server/tools/offline_tools.h"
 #include "server/tools/restore/restore_tool.h"
+#include "server/tools/transfer/exporter.h"
+#include "server/tools/transfer/importer.h"
 
 namespace redraft::admin {
 namespace {

@@ -1,8 +1,8 @@
 # Import, export, backup, restore, check, dump-log and recover, for redraft-admin and as modes of redraft-server.
 add_library(tools
-  backup/backup_tool.cc directory_owner.cc exporter.cc importer.cc module_notes.cc log_listing.cc offline_tools.cc output_file.cc
+  backup/backup_tool.cc directory_owner.cc transfer/exporter.cc transfer/importer.cc transfer/module_notes.cc log_listing.cc offline_tools.cc output_file.cc
   restore/restore_tool.cc server_usage.cc tool_options.cc utc_time.cc
-  backup/backup_directory.cc backup/backup_manifest.cc rdb_joiner.cc backup/shard_snapshots.cc)
+  backup/backup_directory.cc backup/backup_manifest.cc transfer/rdb_joiner.cc backup/shard_snapshots.cc)
 target_sources(tools PRIVATE
   restore/archive_check.cc restore/archive_source.cc restore/archived_cluster.cc restore/archived_node.cc
   restore/backup_source.cc restore/backup_stream.cc restore/consistent_cut.cc restore/instant_search.cc

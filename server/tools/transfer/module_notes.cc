@@ -1,4 +1,4 @@
-#include "server/tools/module_notes.h"
+#include "server/tools/transfer/module_notes.h"
 
 #include <fmt/format.h>
 

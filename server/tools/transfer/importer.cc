@@ -1,4 +1,4 @@
-#include "server/tools/importer.h"
+#include "server/tools/transfer/importer.h"
 
 #include <fmt/core.h>
 #include <algorithm>

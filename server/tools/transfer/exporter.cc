@@ -1,4 +1,4 @@
-#include "server/tools/exporter.h"
+#include "server/tools/transfer/exporter.h"
 
 #include <fmt/core.h>
 #include <algorithm>
@@ -12,10 +12,10 @@
 #include "resp/request.h"
 #include "server/tools/backup/shard_snapshots.h"
 #include "server/tools/backup/sync_reply.h"
-#include "server/tools/module_notes.h"
 #include "server/tools/output_file.h"
-#include "server/tools/rdb_joiner.h"
 #include "server/tools/tool_options.h"
+#include "server/tools/transfer/module_notes.h"
+#include "server/tools/transfer/rdb_joiner.h"
 
 namespace redraft::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/tools/rdb_joiner.h"
+#include "server/tools/transfer/rdb_joiner.h"
 
 #include <fmt/core.h>
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/tools/rdb_joiner.h"
+#include "server/tools/transfer/rdb_joiner.h"
 
 namespace redraft::tools {
 
