@@ -51,8 +51,9 @@ std::optional<std::uint64_t> cause_of_entry(CommandId id, SkippedCommands::Argum
   } else if (id == CommandId::kShardStep) {
     const std::optional<ShardStep> step = store::decode<ShardStep>(arguments.back());
     if (step && step->type == ShardStep::Type::kImport) return import_fingerprint(step->id.shard);
-    const std::optional<LockTerms> terms = step && step->type == ShardStep::Type::kLock ? step->terms() : std::nullopt;
-    if (terms && !terms->rehearsal.empty() && with_parts) return terms->fingerprint;
+    const std::optional<LockConditions> conditions =
+        step && step->type == ShardStep::Type::kLock ? step->conditions() : std::nullopt;
+    if (conditions && !conditions->rehearsal.empty() && with_parts) return conditions->fingerprint;
     if (!step || step->type != ShardStep::Type::kUnlock || !with_parts) return std::nullopt;
     const std::optional<PartWork> work = store::decode<PartWork>(step->data);
     if (work && work->kind == PartWork::Kind::kSlots) return import_fingerprint(step->id.shard);

@@ -139,7 +139,7 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
       request.read_reply ? MemberFilter::Verdict::kComplete : request.filter.check(attempt, session.db, state_);
   if (members == MemberFilter::Verdict::kTooLarge) return handle_too_large(session, request);
   if (members == MemberFilter::Verdict::kStale) return retry(session, request, 0, kLockedError);
-  if (request.plan.split && RequestTerms::rejects_scripts(request.plan, attempt)) {
+  if (request.plan.split && RequestConditions::rejects_scripts(request.plan, attempt)) {
     request.findings.gathers_scripts = true;
     return retry(session, request, 0, kShardDownError);
   }
@@ -187,11 +187,11 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   }
   if (request.blocks) plan_blocking(session, request);
   if (request.plan.takes_locks()) {
-    request.terms = plan_commit(request.plan, request.findings, session, command, arguments, keys, state_);
+    request.conditions = plan_commit(request.plan, request.findings, session, command, arguments, keys, state_);
   }
   if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
   Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
-  request.terms.add_to(requests);
+  request.conditions.add_to(requests);
   for (auto& [shard, step] : requests)
     step.fetch = step.fetch && !request.findings.is_aborted() && keys.first() != nullptr;
   request.filter.narrow(requests, state_.store()->shards().self);
@@ -339,7 +339,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     if (part.request.fetch) planned.keys = part.request.keys;
   }
   if (request.plan.mixed) request.plan.mixed->complete(plan, attempts_.at(plan.id));
-  if (state_.applied_level() >= commands::kFourthLevel) request.terms.complete(plan, attempts_.at(plan.id));
+  if (state_.applied_level() >= commands::kFourthLevel) request.conditions.complete(plan, attempts_.at(plan.id));
 
   std::vector<std::string_view> replaced;
   const bool is_aborted = request.findings.is_aborted();

@@ -12,7 +12,7 @@
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/clients/cross_shard/cross_shard_waits.h"
 #include "server/replica/clients/cross_shard/member_filter.h"
-#include "server/replica/clients/cross_shard/request_terms.h"
+#include "server/replica/clients/cross_shard/request_conditions.h"
 #include "server/replica/clients/cross_shard/withheld_replies.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/local_commands.h"
@@ -81,7 +81,7 @@ class CrossShardCommands {
     MemberFilter filter = {};
     std::optional<AttemptId> attempt = {};
     CrossShardPlan plan = {};
-    RequestTerms terms = {};
+    RequestConditions conditions = {};
     std::optional<std::string> read_reply = {};  // waits for the second round of a read
     std::uint64_t earlier_write_index = 0;       // the connection's newest applied write when the commit was proposed
     // The queued commands of a tracking client's split transaction, and whether CLIENT CACHING came before it.

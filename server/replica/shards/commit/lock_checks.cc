@@ -18,8 +18,8 @@ LockChecks::Verdict refusal_with(std::string_view error) {
 }
 
 // Returns true if the request has committed here before, and its reply is about to be stored.
-bool awaits_stored_reply(const LockTerms& terms, const store::ShardState& shards) {
-  const std::optional<store::IdempotencyTable::Id> id = store::IdempotencyTable::read(terms.once_id);
+bool awaits_stored_reply(const LockConditions& conditions, const store::ShardState& shards) {
+  const std::optional<store::IdempotencyTable::Id> id = store::IdempotencyTable::read(conditions.once_id);
   return id && awaits_parts(shards, *id);
 }
 
@@ -31,36 +31,36 @@ LockChecks::Verdict LockChecks::admit(const ShardStep& request) {
   if (request.needs_memory && index_memory_ != nullptr && std::ranges::any_of(request.keys, adds_to_full_index)) {
     return refusal_with(IndexMemory::kError);
   }
-  const std::optional<LockTerms> terms = request.terms();
-  if (!terms) return {};
-  if (const auto* const skipped = group_.state().skipped().refusal(terms->fingerprint, group_.clock_ms())) {
+  const std::optional<LockConditions> conditions = request.conditions();
+  if (!conditions) return {};
+  if (const auto* const skipped = group_.state().skipped().refusal(conditions->fingerprint, group_.clock_ms())) {
     return refusal_with(skipped->error());
   }
-  if (awaits_stored_reply(*terms, channel_.shards())) return {StepOutcome::kBusy};
+  if (awaits_stored_reply(*conditions, channel_.shards())) return {StepOutcome::kBusy};
   if (planted::is(planted::Bug::kParticipantVotesUnchecked)) return {};
   // Even a request that only reads needs log entries for its lock.
-  const bool may_refuse = terms->writes || !group_.takes_writes() || group_.state().disputed();
+  const bool may_refuse = conditions->writes || !group_.takes_writes() || group_.state().disputed();
   if (const std::string_view error = may_refuse ? write_error_() : ""; !error.empty()) return refusal_with(error);
   // The coordinator holds its own clients during CLIENT PAUSE.
-  if (terms->writes && group_.pause_holds_expiry() && request.id.shard != channel_.shards().self) {
+  if (conditions->writes && group_.pause_holds_expiry() && request.id.shard != channel_.shards().self) {
     return {StepOutcome::kBusy};
   }
-  return terms->bytes != 0 && group_.limits_memory() ? admit_bytes(request, *terms) : Verdict();
+  return conditions->bytes != 0 && group_.limits_memory() ? admit_bytes(request, *conditions) : Verdict();
 }
 
-LockChecks::Verdict LockChecks::admit_bytes(const ShardStep& request, const LockTerms& terms) {
+LockChecks::Verdict LockChecks::admit_bytes(const ShardStep& request, const LockConditions& conditions) {
   const std::uint64_t reserved = reserved_bytes(request.id);
-  if (!group_.has_memory_for({.bytes = terms.bytes}, reserved)) {
+  if (!group_.has_memory_for({.bytes = conditions.bytes}, reserved)) {
     std::uint64_t freed = 0;
-    if (terms.replaces) {
+    if (conditions.replaces) {
       for (const std::string& key : request.keys) freed += memory_of_key(channel_.store(), request.db, key);
     }
     const Group::Admission admission =
-        group_.admit(terms.required_bytes - std::min(terms.required_bytes, freed), reserved);
+        group_.admit(conditions.required_bytes - std::min(conditions.required_bytes, freed), reserved);
     if (admission == Group::Admission::kWait) return {StepOutcome::kBusy};
     if (admission == Group::Admission::kRefuse) return refusal_with(commands::kOverBudget);
   }
-  reserved_[request.id] = terms.bytes;
+  reserved_[request.id] = conditions.bytes;
   return {};
 }
 
@@ -95,21 +95,22 @@ std::uint64_t LockChecks::reserved_bytes(const AttemptId& except) {
 // Every run of a request locks or uses its first key, which is served here. So the id cannot be used between this
 // lookup and the Unlock that stores it.
 void LockChecks::complete(const ShardStep& request, ShardStep& grant) {
-  const std::optional<LockTerms> terms = request.terms();
-  if (!terms) return;
+  const std::optional<LockConditions> conditions = request.conditions();
+  if (!conditions) return;
   const store::Store& store = channel_.store();
-  if (awaits_stored_reply(*terms, store.shards())) {
+  if (awaits_stored_reply(*conditions, store.shards())) {
     grant.outcome = StepOutcome::kBusy;
     return;
   }
-  if (const auto id = store::IdempotencyTable::read(terms->once_id)) {
+  if (const auto id = store::IdempotencyTable::read(conditions->once_id)) {
     using Use = store::IdempotencyTable::Use;
     store::IdempotencyTable::Answer answer;
     if (const Use use = group_.state().look_up_id(*id, answer); use != Use::kNever) {
       grant.outcome = StepOutcome::kUnacceptable;
       grant.token = answer.index;
       grant.data.clear();
-      resp::Writer reply(grant.data, terms->resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+      resp::Writer reply(grant.data,
+                         conditions->resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
       if (use == Use::kAnswered) return repeat_reply(answer, reply);
       return reply.error(use == Use::kForgotten ? kIdTooOldError : kIdTooNewError);
     }
@@ -118,8 +119,8 @@ void LockChecks::complete(const ShardStep& request, ShardStep& grant) {
   if (!grant.vote.given) return;
   const auto is_missing = [&](const std::string& name) { return store.scripts().function(name).function == nullptr; };
   const store::Lock* const lock = store.shards().locks.find(request.id);
-  const bool is_rehearsed = terms->rehearsal.empty() || (lock != nullptr && lock->clock_ms != 0);
-  grant.vote.rejects_scripts = !is_rehearsed || std::ranges::any_of(terms->functions, is_missing);
+  const bool is_rehearsed = conditions->rehearsal.empty() || (lock != nullptr && lock->clock_ms != 0);
+  grant.vote.rejects_scripts = !is_rehearsed || std::ranges::any_of(conditions->functions, is_missing);
   grant.vote.free_bytes = Vote::kUnlimited;
   if (!group_.limits_memory() || planted::is(planted::Bug::kParticipantVotesUnchecked)) return;
   const commands::MemoryLimit& limit = group_.memory_limit();

@@ -41,7 +41,7 @@ class LockChecks {
 
  private:
   [[nodiscard]] bool lacks_memory(std::uint64_t wanted);
-  [[nodiscard]] Verdict admit_bytes(const ShardStep& request, const LockTerms& terms);
+  [[nodiscard]] Verdict admit_bytes(const ShardStep& request, const LockConditions& conditions);
   // Returns the memory that is reserved for the locks of other attempts.
   [[nodiscard]] std::uint64_t reserved_bytes(const AttemptId& except);
 

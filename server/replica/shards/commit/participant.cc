@@ -51,8 +51,8 @@ bool has_persistent_strings(const store::Store& store, const ShardStep& request)
 }
 
 bool step_calls_functions(const ShardStep& step) {
-  const std::optional<LockTerms> terms = step.readiness.empty() ? std::nullopt : step.terms();
-  return terms && !terms->functions.empty();
+  const std::optional<LockConditions> conditions = step.readiness.empty() ? std::nullopt : step.conditions();
+  return conditions && !conditions->functions.empty();
 }
 
 }  // namespace

@@ -141,7 +141,7 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
   if (!std::ranges::all_of(step.keys, is_served) || !shards().slots.serves_all(step.slots))
     return StepOutcome::kForeign;
   if (context.level >= commands::kFourthLevel && step.scope == LockScope::kKeys) {
-    const std::string part = step.terms().value_or(LockTerms()).rehearsal;
+    const std::string part = step.conditions().value_or(LockConditions()).rehearsal;
     // The decision depends on the present state of the keys, so the part must not find them expired.
     if (step.fetch || !step.probes.empty() || !part.empty()) wanted.clock_ms = context.store.clock_ms();
     if (!part.empty()) error = rehearse(context, part, wanted);

@@ -31,7 +31,7 @@ enum class StepOutcome : std::uint8_t {
   kChanged,      // a watched key has changed, or if `data` is not empty, that is not known
   kOutOfMemory,  // the shard has reached maxmemory
   kTooLarge,     // the values exceed cross-shard-max-bytes
-  // The shard can never accept this import, and `data` says why. For a lock with LockTerms, `data` is the client's
+  // The shard can never accept this import, and `data` says why. For a lock with LockConditions, `data` is the client's
   // reply.
   kUnacceptable,
 };
@@ -60,7 +60,7 @@ struct BothIfSet {
 
 // The conditions that a participant checks before it grants a lock, because it can refuse nothing afterwards. They
 // travel in a field that release 0.3.0 ignores in a kLock.
-struct LockTerms {
+struct LockConditions {
   std::uint64_t fingerprint = 0;            // of the client's request (skipped_commands.h)
   bool writes = false;                      // the request may change keys of this shard
   std::uint64_t bytes = 0;                  // the memory that it is expected to add here
@@ -84,7 +84,7 @@ struct Vote {
   std::int64_t clock_lead_ms = 0;  // an upper bound of its logical clock minus the coordinator's
   std::int64_t wall_offset_ms = 0;
   std::uint64_t free_bytes = 0;  // how much the request may add to the shard
-  bool rejects_scripts = false;  // one of LockTerms::functions is not loaded, or the rehearsal has not run
+  bool rejects_scripts = false;  // one of LockConditions::functions is not loaded, or the rehearsal has not run
 
   void fields(auto& codec) { codec(given, clock_lead_ms, wall_offset_ms, free_bytes, rejects_scripts); }
   friend bool operator==(const Vote&, const Vote&) = default;
@@ -150,9 +150,9 @@ struct ShardStep {
 
   // Returns the lock that a kLock asks for, without its index, in an entry of this feature level.
   [[nodiscard]] store::Lock lock(std::uint32_t level) const;
-  // A kLock may have terms. They use the field `readiness`.
-  void set_terms(const LockTerms& terms) { readiness = store::encode(terms); }
-  [[nodiscard]] std::optional<LockTerms> terms() const { return store::decode<LockTerms>(readiness); }
+  // A kLock may have conditions. They use the field `readiness`.
+  void set_conditions(const LockConditions& conditions) { readiness = store::encode(conditions); }
+  [[nodiscard]] std::optional<LockConditions> conditions() const { return store::decode<LockConditions>(readiness); }
   // Returns the step's name, which is the first argument of its log entry.
   [[nodiscard]] std::string_view name() const;
   void fields(auto& codec) {
@@ -170,7 +170,7 @@ struct ShardStep {
 // The fields of PartWork that only a participant gets which has given a Vote.
 struct PartExtension {
   bool given = false;
-  std::uint64_t fingerprint = 0;  // as in LockTerms
+  std::uint64_t fingerprint = 0;  // as in LockConditions
   std::string user = {};          // kCommands: whose permissions apply to scripts
   std::int64_t shift_ms = 0;      // kValues: undoes the shift with which the values were borrowed
   // The time of the commit by this shard's clock, at which the part runs. With 0 it runs at the time of its lock.
@@ -230,7 +230,7 @@ struct Voter {
 // The fields of CommitPlan that exist from feature level 4.
 struct PlanExtension {
   bool given = false;
-  std::uint64_t fingerprint = 0;  // as in LockTerms
+  std::uint64_t fingerprint = 0;  // as in LockConditions
   std::map<ShardId, Voter> voters = {};
   ShardId id_shard = store::kNoShard;  // another shard that keeps the request's CLIENT ONCE id
   bool undoable = false;               // the request may have to be refused after it has run

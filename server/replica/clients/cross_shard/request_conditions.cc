@@ -1,4 +1,4 @@
-#include "server/replica/clients/cross_shard/request_terms.h"
+#include "server/replica/clients/cross_shard/request_conditions.h"
 
 #include <algorithm>
 #include <array>
@@ -27,7 +27,7 @@ bool copies_value(const Command& command) {
 
 // Returns how many bytes a command takes from its first key to its second. It is 0 if another shard has the value.
 std::uint64_t moved_bytes(const store::Store& store, std::uint32_t db, const Command& command,
-                          RequestTerms::Arguments arguments) {
+                          RequestConditions::Arguments arguments) {
   if (copies_value(command)) return memory_of_key(store, db, arguments[1]);
   if ((command.categories & commands::kSet) != 0) return arguments[3].size();
   const store::Key* const source = store.peek(db, arguments[1]);
@@ -56,8 +56,8 @@ std::optional<std::string_view> key_of_id(const Session& session, const Command&
   return fits_any_shard ? std::optional(std::string_view()) : std::nullopt;
 }
 
-RequestTerms::RequestTerms(const Session& session, const Command& command, Arguments arguments,
-                           const CrossShardPlan& plan, ShardId id_shard, StateMachine& state)
+RequestConditions::RequestConditions(const Session& session, const Command& command, Arguments arguments,
+                                     const CrossShardPlan& plan, ShardId id_shard, StateMachine& state)
     : is_transaction_(command.id == CommandId::kExec) {
   const std::array<std::string_view, 3> transaction{"exec", "", session.transaction.commands};
   fingerprint_ = is_transaction_ ? request_fingerprint(CommandId::kTransaction, transaction)
@@ -71,7 +71,7 @@ RequestTerms::RequestTerms(const Session& session, const Command& command, Argum
     work.extension.given = true;
     const std::uint32_t user = session.login.user_id;
     if (state.users().find(user) != nullptr) work.extension.user = state.users().name_of(user);
-    shares_[shard].terms.rehearsal = store::encode(work);
+    shares_[shard].conditions.rehearsal = store::encode(work);
   }
   if (!plan.split) {
     is_transaction_ ? add_queued(session.transaction.commands, session.db, store::kNoShard, state)
@@ -80,21 +80,21 @@ RequestTerms::RequestTerms(const Session& session, const Command& command, Argum
   name_id(session, id_shard);
 }
 
-RequestTerms RequestTerms::of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard) {
-  RequestTerms terms;
-  for (const auto& [shard, share] : plan.shares) terms.shares_.try_emplace(shard);
-  terms.name_id(session, id_shard);
-  return terms;
+RequestConditions RequestConditions::of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard) {
+  RequestConditions conditions;
+  for (const auto& [shard, share] : plan.shares) conditions.shares_.try_emplace(shard);
+  conditions.name_id(session, id_shard);
+  return conditions;
 }
 
-void RequestTerms::name_id(const Session& session, ShardId id_shard) {
+void RequestConditions::name_id(const Session& session, ShardId id_shard) {
   id_shard_ = id_shard;
   if (id_shard == store::kNoShard) return;
-  shares_[id_shard].terms.once_id = session.idempotency_key.id();
-  shares_[id_shard].terms.resp3 = session.writer().resp3();
+  shares_[id_shard].conditions.once_id = session.idempotency_key.id();
+  shares_[id_shard].conditions.resp3 = session.writer().resp3();
 }
 
-void RequestTerms::add_queued(std::string_view queued, std::uint32_t db, ShardId shard, StateMachine& state) {
+void RequestConditions::add_queued(std::string_view queued, std::uint32_t db, ShardId shard, StateMachine& state) {
   CommandReader reader(queued);
   std::vector<std::string_view> arguments;
   store::Steps steps(state.breather());
@@ -109,8 +109,8 @@ void RequestTerms::add_queued(std::string_view queued, std::uint32_t db, ShardId
 }
 
 // `shard` runs the command. If it is kNoShard, the coordinator does, and the command concerns the shards of its keys.
-void RequestTerms::add_command(const Command& command, Arguments arguments, std::uint32_t db, ShardId shard,
-                               StateMachine& state) {
+void RequestConditions::add_command(const Command& command, Arguments arguments, std::uint32_t db, ShardId shard,
+                                    StateMachine& state) {
   const store::Store& store = *state.store();
   const ShardId self = store.shards().self;
   const auto owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); };
@@ -123,7 +123,7 @@ void RequestTerms::add_command(const Command& command, Arguments arguments, std:
                               commands::script_needs_memory(command, arguments, store, state.scripts()));
     const bool is_function = command.id == CommandId::kFcall || command.id == CommandId::kFcallRo;
     if (is_function && shard != store::kNoShard && store.scripts().function(arguments[1]).function != nullptr) {
-      shares_[shard].terms.functions.emplace_back(arguments[1]);
+      shares_[shard].conditions.functions.emplace_back(arguments[1]);
     }
   }
   if (!writes) return;
@@ -137,15 +137,15 @@ void RequestTerms::add_command(const Command& command, Arguments arguments, std:
   may_grow_ = may_grow_ || (needs_memory && demand.open_ended != 0) || (is_transaction_ && copies_value(command));
   for (const ShardId one : shards) {
     Share& share = shares_[one];
-    share.terms.writes = true;
+    share.conditions.writes = true;
     // The coordinator checks its own memory as for any write, except that it cannot stop a script's first write.
     share.needs_memory = share.needs_memory || (needs_memory && (one != self || has_script_));
     if (one == self) continue;
     const std::uint64_t bytes = (demand.bytes + demand.stored_bytes) / shards.size();
-    share.terms.bytes += bytes;
+    share.conditions.bytes += bytes;
     // As on one shard, a transaction has an extra margin, because it may free most of what it adds.
-    if (!is_transaction_) share.terms.required_bytes += bytes;
-    share.terms.replaces =
+    if (!is_transaction_) share.conditions.required_bytes += bytes;
+    share.conditions.replaces =
         !is_transaction_ && (command.growth == commands::Growth::kOverwrites || copies_value(command));
   }
 
@@ -154,31 +154,32 @@ void RequestTerms::add_command(const Command& command, Arguments arguments, std:
   Share& target = shares_[owner_of(arguments[2])];
   const std::uint64_t bytes = moved_bytes(store, db, command, arguments);
   target.needs_memory = target.needs_memory || !planted::is(planted::Bug::kParticipantVotesUnchecked);
-  target.terms.bytes += bytes;
-  target.terms.required_bytes += bytes;
+  target.conditions.bytes += bytes;
+  target.conditions.required_bytes += bytes;
 }
 
-void RequestTerms::add_to(Attempts::Requests& requests) const {
+void RequestConditions::add_to(Attempts::Requests& requests) const {
   for (const auto& [shard, share] : shares_) {
     const auto request = requests.find(shard);
     if (request == requests.end() || request->second.type != ShardStep::Type::kLock) continue;
-    LockTerms terms = share.terms;
-    terms.fingerprint = fingerprint_;
-    const std::uint64_t beyond_margin = terms.bytes - std::min(terms.bytes, commands::MemoryLimit::kExtraMargin);
-    terms.required_bytes = std::max(terms.required_bytes, beyond_margin);
-    request->second.set_terms(terms);
+    LockConditions conditions = share.conditions;
+    conditions.fingerprint = fingerprint_;
+    const std::uint64_t beyond_margin =
+        conditions.bytes - std::min(conditions.bytes, commands::MemoryLimit::kExtraMargin);
+    conditions.required_bytes = std::max(conditions.required_bytes, beyond_margin);
+    request->second.set_conditions(conditions);
     request->second.needs_memory = share.needs_memory;
   }
 }
 
-bool RequestTerms::rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt) {
+bool RequestConditions::rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt) {
   return std::ranges::any_of(attempt.parts, [&](const auto& part) {
     const Vote& vote = part.second.answer->vote;
     return !plan.shares.at(part.first).slots.empty() && (!vote.given || vote.rejects_scripts);
   });
 }
 
-void RequestTerms::complete(CommitPlan& commit, const Attempts::Attempt& attempt) const {
+void RequestConditions::complete(CommitPlan& commit, const Attempts::Attempt& attempt) const {
   const bool gathers = commit.form == CommitPlan::Form::kGather || commit.form == CommitPlan::Form::kMixed;
   commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_};
   for (const auto& [shard, part] : attempt.parts) {
@@ -195,8 +196,8 @@ void RequestTerms::complete(CommitPlan& commit, const Attempts::Attempt& attempt
   }
 }
 
-RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session& session, const Command& command,
-                         RequestTerms::Arguments arguments, const RequestKeys& keys, StateMachine& state) {
+RequestConditions plan_commit(CrossShardPlan& plan, Findings findings, const Session& session, const Command& command,
+                              RequestConditions::Arguments arguments, const RequestKeys& keys, StateMachine& state) {
   const store::ShardState& shards = state.store()->shards();
   if (findings.is_aborted()) plan = {};
   plan.shares.try_emplace(shards.self);
@@ -207,7 +208,7 @@ RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session&
     if (!std::ranges::binary_search(locked, *key)) locked.emplace(std::ranges::lower_bound(locked, *key), *key);
     if (owner != shards.self) id_shard = owner;
   }
-  if (findings.is_aborted()) return RequestTerms::of_abort(session, plan, id_shard);
+  if (findings.is_aborted()) return RequestConditions::of_abort(session, plan, id_shard);
   const bool may_split_scripts = command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather &&
                                  state.applied_level() >= commands::kFourthLevel && !findings.gathers_scripts;
   if (may_split_scripts && !planted::is(planted::Bug::kScriptsRunByHalf)) split_by_scripts(plan, session, state);

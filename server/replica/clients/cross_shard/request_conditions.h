@@ -20,16 +20,16 @@ namespace redraft::replica {
 
 // Computes the conditions that each shard must check before it grants its lock to one attempt, and evaluates the
 // shards' votes.
-class RequestTerms {
+class RequestConditions {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  RequestTerms() = default;
+  RequestConditions() = default;
   // `id_shard` is another shard that keeps the request's CLIENT ONCE id, or kNoShard.
-  RequestTerms(const Session& session, const commands::Command& command, Arguments arguments,
-               const CrossShardPlan& plan, ShardId id_shard, StateMachine& state);
-  // Returns the terms of a transaction that WATCH has aborted, whose commit only stores its id.
-  [[nodiscard]] static RequestTerms of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard);
+  RequestConditions(const Session& session, const commands::Command& command, Arguments arguments,
+                    const CrossShardPlan& plan, ShardId id_shard, StateMachine& state);
+  // Returns the conditions of a transaction that WATCH has aborted, whose commit only stores its id.
+  [[nodiscard]] static RequestConditions of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard);
 
   void add_to(Attempts::Requests& requests) const;
   // Returns true if the votes show that a shard cannot run the scripts that the plan gives it.
@@ -39,7 +39,7 @@ class RequestTerms {
 
  private:
   struct Share {
-    LockTerms terms;
+    LockConditions conditions;
     bool needs_memory = false;
   };
 
@@ -65,10 +65,10 @@ struct Findings {
   [[nodiscard]] bool is_aborted() const { return watched != store::Change::kNo; }
 };
 
-// Completes the plan of an attempt that takes locks, and returns its terms. The shard that keeps the CLIENT ONCE id
-// always takes part, with a lock on the key to which the id belongs.
-[[nodiscard]] RequestTerms plan_commit(CrossShardPlan& plan, Findings findings, const Session& session,
-                                       const commands::Command& command, RequestTerms::Arguments arguments,
-                                       const RequestKeys& keys, StateMachine& state);
+// Completes the plan of an attempt that takes locks, and returns its conditions. The shard that keeps the CLIENT ONCE
+// id always takes part, with a lock on the key to which the id belongs.
+[[nodiscard]] RequestConditions plan_commit(CrossShardPlan& plan, Findings findings, const Session& session,
+                                            const commands::Command& command, RequestConditions::Arguments arguments,
+                                            const RequestKeys& keys, StateMachine& state);
 
 }  // namespace redraft::replica
