@@ -71,7 +71,7 @@ std::span<const Scenario> scenarios() {
       {"counted-keys", 2, play_counted_keys},
       {"crashing-part", 2, play_crashing_part, {kCommittedPartSkipped}},
       {"poisoned-transaction", 2, play_poisoned_transaction, {kCrossShardPoisonIgnored}},
-      {"full-participant", 2, play_full_participant, {kParticipantVotesUnchecked}},
+      {"full-participant", 2, play_full_participant, {kConsentUnchecked}},
       {"deep-reply", 2, play_deep_reply, {kShallowReplyScanner}},
       {"shard-down",
        3,

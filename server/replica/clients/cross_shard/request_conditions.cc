@@ -153,7 +153,7 @@ void RequestConditions::add_command(const Command& command, Arguments arguments,
   if ((!copies_value(command) && command.split != commands::Split::kMove) || shards.size() < 2) return;
   Share& target = shares_[owner_of(arguments[2])];
   const std::uint64_t bytes = moved_bytes(store, db, command, arguments);
-  target.needs_memory = target.needs_memory || !planted::is(planted::Bug::kParticipantVotesUnchecked);
+  target.needs_memory = target.needs_memory || !planted::is(planted::Bug::kConsentUnchecked);
   target.conditions.bytes += bytes;
   target.conditions.required_bytes += bytes;
 }
@@ -174,8 +174,8 @@ void RequestConditions::add_to(Attempts::Requests& requests) const {
 
 bool RequestConditions::rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt) {
   return std::ranges::any_of(attempt.parts, [&](const auto& part) {
-    const Vote& vote = part.second.answer->vote;
-    return !plan.shares.at(part.first).slots.empty() && (!vote.given || vote.rejects_scripts);
+    const Consent& consent = part.second.answer->consent;
+    return !plan.shares.at(part.first).slots.empty() && (!consent.given || consent.rejects_scripts);
   });
 }
 
@@ -183,14 +183,14 @@ void RequestConditions::complete(CommitPlan& commit, const Attempts::Attempt& at
   const bool gathers = commit.form == CommitPlan::Form::kGather || commit.form == CommitPlan::Form::kMixed;
   commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_};
   for (const auto& [shard, part] : attempt.parts) {
-    const Vote& vote = part.answer->vote;
-    if (!vote.given) continue;
-    const bool is_limited = gathers && may_grow_ && vote.free_bytes != Vote::kUnlimited;
+    const Consent& consent = part.answer->consent;
+    if (!consent.given) continue;
+    const bool is_limited = gathers && may_grow_ && consent.free_bytes != Consent::kUnlimited;
     commit.extension.undoable = commit.extension.undoable || is_limited;
-    commit.extension.voters[shard] = {
-        .wall_offset_ms = vote.wall_offset_ms,
-        .uncertainty_ms = std::max<std::int64_t>(part.answer->clock_lead_ms + vote.clock_lead_ms, 0),
-        .free_bytes = is_limited ? vote.free_bytes : Vote::kUnlimited};
+    commit.extension.consents[shard] = {
+        .wall_offset_ms = consent.wall_offset_ms,
+        .uncertainty_ms = std::max<std::int64_t>(part.answer->clock_lead_ms + consent.clock_lead_ms, 0),
+        .free_bytes = is_limited ? consent.free_bytes : Consent::kUnlimited};
     commit.parts.at(shard).shift_ms = part.answer->clock_lead_ms;
     if (shard == id_shard_) commit.extension.id_shard = shard;
   }

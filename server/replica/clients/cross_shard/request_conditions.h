@@ -19,7 +19,7 @@ namespace redraft::replica {
                                                         const RequestKeys& keys);
 
 // Computes the conditions that each shard must check before it grants its lock to one attempt, and evaluates the
-// shards' votes.
+// shards' consents.
 class RequestConditions {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -32,9 +32,9 @@ class RequestConditions {
   [[nodiscard]] static RequestConditions of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard);
 
   void add_to(Attempts::Requests& requests) const;
-  // Returns true if the votes show that a shard cannot run the scripts that the plan gives it.
+  // Returns true if the consents show that a shard cannot run the scripts that the plan gives it.
   [[nodiscard]] static bool rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt);
-  // Adds the votes to the plan of the commit. Requires feature level 4.
+  // Adds the consents to the plan of the commit. Requires feature level 4.
   void complete(CommitPlan& commit, const Attempts::Attempt& attempt) const;
 
  private:

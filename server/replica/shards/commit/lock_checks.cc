@@ -37,7 +37,7 @@ LockChecks::Verdict LockChecks::admit(const ShardStep& request) {
     return refusal_with(skipped->error());
   }
   if (awaits_stored_reply(*conditions, channel_.shards())) return {StepOutcome::kBusy};
-  if (planted::is(planted::Bug::kParticipantVotesUnchecked)) return {};
+  if (planted::is(planted::Bug::kConsentUnchecked)) return {};
   // Even a request that only reads needs log entries for its lock.
   const bool may_refuse = conditions->writes || !group_.takes_writes() || group_.state().disputed();
   if (const std::string_view error = may_refuse ? write_error_() : ""; !error.empty()) return refusal_with(error);
@@ -115,18 +115,18 @@ void LockChecks::complete(const ShardStep& request, ShardStep& grant) {
       return reply.error(use == Use::kForgotten ? kIdTooOldError : kIdTooNewError);
     }
   }
-  grant.vote = channel_.vote_for(request.id.shard);
-  if (!grant.vote.given) return;
+  grant.consent = channel_.consent_for(request.id.shard);
+  if (!grant.consent.given) return;
   const auto is_missing = [&](const std::string& name) { return store.scripts().function(name).function == nullptr; };
   const store::Lock* const lock = store.shards().locks.find(request.id);
   const bool is_rehearsed = conditions->rehearsal.empty() || (lock != nullptr && lock->clock_ms != 0);
-  grant.vote.rejects_scripts = !is_rehearsed || std::ranges::any_of(conditions->functions, is_missing);
-  grant.vote.free_bytes = Vote::kUnlimited;
-  if (!group_.limits_memory() || planted::is(planted::Bug::kParticipantVotesUnchecked)) return;
+  grant.consent.rejects_scripts = !is_rehearsed || std::ranges::any_of(conditions->functions, is_missing);
+  grant.consent.free_bytes = Consent::kUnlimited;
+  if (!group_.limits_memory() || planted::is(planted::Bug::kConsentUnchecked)) return;
   const commands::MemoryLimit& limit = group_.memory_limit();
   const bool evicts = store.setting("maxmemory-policy").value_or("").starts_with("allkeys-");
   const std::uint64_t kept = (evicts ? 0 : store.used_memory()) + reserved_bytes(request.id);
-  grant.vote.free_bytes = limit.with_margin() - std::min(kept, limit.with_margin());
+  grant.consent.free_bytes = limit.with_margin() - std::min(kept, limit.with_margin());
 }
 
 }  // namespace redraft::replica

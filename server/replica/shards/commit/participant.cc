@@ -133,7 +133,7 @@ void Participant::note_purpose(const ShardStep& step) {
   attempts.insert(step.id);
 }
 
-// A part that calls functions must find those that its vote has seen, so it excludes a change of the definitions.
+// A part that calls functions must find those that its consent has seen, so it excludes a change of the definitions.
 bool Participant::conflicts(const ShardStep& step, const store::Lock& lock, const store::LockTable& locks) const {
   if (locks.empty()) return false;
   const auto is_held = [&locks](const AttemptId& id) { return locks.find(id) != nullptr; };
@@ -235,7 +235,8 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
     channel_.store().rewind(lock->clock_ms);
     answer.readiness = encode_readiness(probe_keys(group_, request.probes));
     if (request.type == ShardStep::Type::kLock) checks_.complete(request, answer);
-    if (request.type == ShardStep::Type::kImport && request.wait) answer.vote = channel_.vote_for(request.id.shard);
+    if (request.type == ShardStep::Type::kImport && request.wait)
+      answer.consent = channel_.consent_for(request.id.shard);
   }
   if (answer.outcome == StepOutcome::kOk && request.fetch) {
     std::optional<std::string> values = fetch_values(group_, request);

@@ -91,7 +91,7 @@ const StepChannel::Progress* StepChannel::progress_of(ShardId shard) const {
   return found == progress_.end() ? nullptr : &found->second;
 }
 
-Vote StepChannel::vote_for(ShardId coordinator) const {
+Consent StepChannel::consent_for(ShardId coordinator) const {
   const auto offset = offsets_.find(coordinator);
   if (group_.state().applied_level() < commands::kFourthLevel || offset == offsets_.end()) return {};
   return {.given = true,

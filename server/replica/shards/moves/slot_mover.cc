@@ -45,7 +45,7 @@ bool awaits_stored_replies(StepChannel& channel, const AttemptId& move, std::uin
 
 // Returns the shift that keeps the remaining TTLs. If the wall clocks are equal as far as that can be measured, it
 // keeps the absolute expiry times exactly.
-std::int64_t shift_for_move(const Vote& target, std::int64_t own_wall_offset_ms) {
+std::int64_t shift_for_move(const Consent& target, std::int64_t own_wall_offset_ms) {
   constexpr std::int64_t kResolution_ms = 2;
   const std::int64_t wall_shift_ms = own_wall_offset_ms - target.wall_offset_ms;
   return std::abs(target.clock_lead_ms - wall_shift_ms) <= kResolution_ms ? wall_shift_ms : target.clock_lead_ms;
@@ -132,7 +132,7 @@ void SlotMover::begin(const store::MoveJob& job, store::SlotSet slots) {
                                       .target = job.target,
                                       .copy = SlotCopy(std::move(slots), channel_.level_of(job.target)),
                                       .once_cursor = once_cursors_[job.target]});
-  move_->awaits_vote = group_.state().applied_level() >= commands::kFourthLevel;
+  move_->awaits_consent = group_.state().applied_level() >= commands::kFourthLevel;
   channel_.store().observe_mutations(&move_->copy);
   channel_.store().observe_values(&move_->copy.values());
 }
@@ -174,7 +174,7 @@ std::uint64_t SlotMover::bytes_in_flight() const {
 }
 
 bool SlotMover::may_send() const {
-  return move_->awaits_vote ? move_->pieces_sent == 0 : bytes_in_flight() < kBytesInFlight;
+  return move_->awaits_consent ? move_->pieces_sent == 0 : bytes_in_flight() < kBytesInFlight;
 }
 
 // Uses the present slot-migration-rate, so that raising it ends a long pause.
@@ -217,9 +217,9 @@ void SlotMover::send_piece() {
   if (!move_->once_ids_sent) {
     piece.once_ids = store.idempotency_table().export_ids(move_->once_cursor, kMovePieceBytes, move_->once_ids_sent);
   }
-  piece.wait = move_->awaits_vote || move_->shift_ms;
+  piece.wait = move_->awaits_consent || move_->shift_ms;
   piece.shift_ms = move_->shift_ms.value_or(0);
-  if (!move_->awaits_vote) piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
+  if (!move_->awaits_consent) piece.data = move_->copy.next_piece(store, kMovePieceBytes, group_.state().breather());
   piece.last = move_->phase == Phase::kSendingRest && !has_piece();
   channel_.send(move_->target, piece);
 
@@ -242,8 +242,8 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
   }
   if (move_->copy.spoiled()) return end(false);
   if (from == move_->target) {
-    if (std::exchange(move_->awaits_vote, false) && grant.vote.given) {
-      move_->shift_ms = shift_for_move(grant.vote, channel_.store().wall_offset_ms());
+    if (std::exchange(move_->awaits_consent, false) && grant.consent.given) {
+      move_->shift_ms = shift_for_move(grant.consent, channel_.store().wall_offset_ms());
     }
     while (!move_->in_flight.empty() && move_->pieces_sent - move_->in_flight.size() < grant.piece) {
       move_->in_flight.pop_front();

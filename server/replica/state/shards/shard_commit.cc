@@ -46,7 +46,7 @@ void remember_scripts(commands::Context& context, std::string_view queued) {
 
 // The shards of a split request decide nothing together, except by what they saw when they took their locks.
 PartExtension extension_for(ShardId shard, const CommitPlan& plan, std::uint64_t clock_ms) {
-  if (!plan.extension.voters.contains(shard)) return {};
+  if (!plan.extension.consents.contains(shard)) return {};
   const std::int64_t shift_ms = -plan.parts.at(shard).shift_ms;
   const bool is_split = plan.form == CommitPlan::Form::kSplit || plan.form == CommitPlan::Form::kSplitMset;
   const std::int64_t part_ms = is_split ? 0 : static_cast<std::int64_t>(clock_ms) + shift_ms;
@@ -61,11 +61,11 @@ std::string reason_to_undo(commands::Context& context, const CommitPlan& plan, B
   if (std::string why = borrowed.script_error(plan.command == commands::CommandId::kTransaction); !why.empty()) {
     return why;
   }
-  for (const auto& [shard, voter] : plan.extension.voters) {
-    if (voter.free_bytes == Vote::kUnlimited) continue;
+  for (const auto& [shard, consent] : plan.extension.consents) {
+    if (consent.free_bytes == Consent::kUnlimited) continue;
     const std::uint64_t added =
         shard == plan.id.shard ? borrowed.own_growth(context) : borrowed.growth_of(context, plan.parts.at(shard).keys);
-    if (added > voter.free_bytes) return std::string(commands::kOverBudget);
+    if (added > consent.free_bytes) return std::string(commands::kOverBudget);
   }
   return {};
 }
@@ -74,8 +74,8 @@ bool borrow_parts(commands::Context& context, const CommitPlan& plan, BorrowedKe
   for (const auto& [shard, part] : plan.parts) {
     if (shard == plan.id.shard) continue;
     std::optional<BorrowedKeys::Clock> clock;
-    if (const auto voter = plan.extension.voters.find(shard); voter != plan.extension.voters.end()) {
-      clock = {voter->second.wall_offset_ms - part.shift_ms, voter->second.uncertainty_ms};
+    if (const auto consent = plan.extension.consents.find(shard); consent != plan.extension.consents.end()) {
+      clock = {consent->second.wall_offset_ms - part.shift_ms, consent->second.uncertainty_ms};
     }
     if (const Status status = borrowed.borrow(part.keys, part.data, part.shift_ms, clock); !status) {
       context.reply.error("ERR Cannot use the values from another shard: " + status.error().message);

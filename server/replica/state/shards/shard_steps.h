@@ -77,7 +77,7 @@ struct LockConditions {
 };
 
 // The result of a participant's checks. It is part of the grant at feature level 4, if the coordinator can read it.
-struct Vote {
+struct Consent {
   static constexpr std::uint64_t kUnlimited = ~std::uint64_t{0};
 
   bool given = false;
@@ -87,7 +87,7 @@ struct Vote {
   bool rejects_scripts = false;  // one of LockConditions::functions is not loaded, or the rehearsal has not run
 
   void fields(auto& codec) { codec(given, clock_lead_ms, wall_offset_ms, free_bytes, rejects_scripts); }
-  friend bool operator==(const Vote&, const Vote&) = default;
+  friend bool operator==(const Consent&, const Consent&) = default;
 };
 
 // One message between the leaders of two shards. A leader logs the requests that change its shard's state, and the log
@@ -106,9 +106,9 @@ struct ShardStep {
     kFailJob,   // job, data: the reason
     kDone,      // data: the other shards' replies, if the decision has an unjoined reply
     // Messages that are never logged
-    kGrant,      // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values, or for a
-                 // wider scope the shards that the sender knows, vote. With kBusy, wait: the conflicting lock is stuck.
-                 // last: all keys are strings without an expiry time
+    kGrant,  // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values, or for a
+             // wider scope the shards that the sender knows, consent. With kBusy, wait: the conflicting lock is stuck.
+             // last: all keys are strings without an expiry time
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
     kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began,
@@ -144,7 +144,7 @@ struct ShardStep {
   std::string once_ids = {};
   std::string probes = {};     // commands that the receiver only inspects or reads with, encoded as in a logged EXEC
   std::string readiness = {};  // for each probe, whether it would block (shards/commit/key_readiness.h)
-  Vote vote = {};
+  Consent consent = {};
   // Set by the receiver and not encoded: an upper bound of its logical clock minus the sender's.
   std::int64_t clock_lead_ms = 0;
 
@@ -158,7 +158,7 @@ struct ShardStep {
   void fields(auto& codec) {
     codec(store::at_most(type, Type::kAwait), id, store::at_most(outcome, StepOutcome::kUnacceptable),
           store::at_most(scope, LockScope::kWholeShard), wait, fetch, needs_memory, last, db, index, token, piece, job,
-          max_bytes, shift_ms, keys, slots, watched, data, once_ids, probes, readiness, store::if_set(vote));
+          max_bytes, shift_ms, keys, slots, watched, data, once_ids, probes, readiness, store::if_set(consent));
   }
   [[nodiscard]] bool well_formed() const;
 };
@@ -167,7 +167,7 @@ struct ShardStep {
 // another command.
 [[nodiscard]] std::optional<ShardStep> read_step_head(std::string_view command);
 
-// The fields of PartWork that only a participant gets which has given a Vote.
+// The fields of PartWork that only a participant gets which has given a Consent.
 struct PartExtension {
   bool given = false;
   std::uint64_t fingerprint = 0;  // as in LockConditions
@@ -217,25 +217,25 @@ struct PartWork {
   [[nodiscard]] bool well_formed() const;
 };
 
-// The coordinator's record of a shard that has sent a Vote.
-struct Voter {
+// The coordinator's record of a shard that has sent a Consent.
+struct RecordedConsent {
   std::int64_t wall_offset_ms = 0;
   std::int64_t uncertainty_ms = 0;  // by how much the part's shift_ms may exceed the difference of the clocks
   std::uint64_t free_bytes = 0;
 
   void fields(auto& codec) { codec(wall_offset_ms, uncertainty_ms, free_bytes); }
-  friend bool operator==(const Voter&, const Voter&) = default;
+  friend bool operator==(const RecordedConsent&, const RecordedConsent&) = default;
 };
 
 // The fields of CommitPlan that exist from feature level 4.
 struct PlanExtension {
   bool given = false;
   std::uint64_t fingerprint = 0;  // as in LockConditions
-  std::map<ShardId, Voter> voters = {};
+  std::map<ShardId, RecordedConsent> consents = {};
   ShardId id_shard = store::kNoShard;  // another shard that keeps the request's CLIENT ONCE id
   bool undoable = false;               // the request may have to be refused after it has run
 
-  void fields(auto& codec) { codec(given, fingerprint, voters, id_shard, undoable); }
+  void fields(auto& codec) { codec(given, fingerprint, consents, id_shard, undoable); }
   friend bool operator==(const PlanExtension&, const PlanExtension&) = default;
 };
 
