@@ -155,13 +155,13 @@ void answer_slots(resp::Writer& reply, const std::vector<std::uint32_t>& slots) 
   reply.end_array(runs, count);
 }
 
-void answer_selected(Fields& fields, const HotKeys::Session& session) {
-  if (session.wanted.slots.empty()) return;
-  const bool sampled = session.wanted.ratio > 1;
-  if (sampled) fields.number("sampled-commands-selected-slots-us", session.cpu_ns.sampled / 1000);
-  fields.number("all-commands-selected-slots-us", session.cpu_ns.selected / 1000);
-  if (sampled) fields.number("net-bytes-sampled-commands-selected-slots", session.net_bytes.sampled);
-  fields.number("net-bytes-all-commands-selected-slots", session.net_bytes.selected);
+void answer_selected(Fields& fields, const HotKeysProfile& profile) {
+  if (profile.wanted.slots.empty()) return;
+  const bool sampled = profile.wanted.ratio > 1;
+  if (sampled) fields.number("sampled-commands-selected-slots-us", profile.cpu_ns.sampled / 1000);
+  fields.number("all-commands-selected-slots-us", profile.cpu_ns.selected / 1000);
+  if (sampled) fields.number("net-bytes-sampled-commands-selected-slots", profile.net_bytes.sampled);
+  fields.number("net-bytes-all-commands-selected-slots", profile.net_bytes.selected);
 }
 
 }  // namespace
@@ -195,28 +195,28 @@ void hotkeys_reset(LocalContext& context) {
 }
 
 void hotkeys_get(LocalContext& context) {
-  const std::optional<HotKeys::Session>& session = context.actions.hot_keys().session();
-  if (!session) return context.reply.null();
+  const std::optional<HotKeysProfile>& profile = context.actions.hot_keys().profile();
+  if (!profile) return context.reply.null();
   const std::uint64_t wall_ms = view_for(context).wall_us / 1000;
   context.reply.array(1);
   Fields fields(context.reply);
-  fields.number("tracking-active", wall_ms < session->end_ms ? 1 : 0);
-  fields.number("sample-ratio", session->wanted.ratio);
-  answer_slots(fields.name("selected-slots"), session->wanted.slots);
-  answer_selected(fields, *session);
-  fields.number("all-commands-all-slots-us", session->cpu_ns.all / 1000);
-  fields.number("net-bytes-all-commands-all-slots", session->net_bytes.all);
-  fields.number("collection-start-time-unix-ms", session->begin_ms);
-  fields.number("collection-duration-ms", std::min(wall_ms, session->end_ms) - session->begin_ms);
-  if (session->wanted.cpu) {
-    const auto& last = session->last_process_time;
-    const auto first = session->first_process_time.value_or(last);
+  fields.number("tracking-active", wall_ms < profile->end_ms ? 1 : 0);
+  fields.number("sample-ratio", profile->wanted.ratio);
+  answer_slots(fields.name("selected-slots"), profile->wanted.slots);
+  answer_selected(fields, *profile);
+  fields.number("all-commands-all-slots-us", profile->cpu_ns.all / 1000);
+  fields.number("net-bytes-all-commands-all-slots", profile->net_bytes.all);
+  fields.number("collection-start-time-unix-ms", profile->begin_ms);
+  fields.number("collection-duration-ms", std::min(wall_ms, profile->end_ms) - profile->begin_ms);
+  if (profile->wanted.cpu) {
+    const auto& last = profile->last_process_time;
+    const auto first = profile->first_process_time.value_or(last);
     fields.number("total-cpu-time-user-ms", (last.user_us - first.user_us) / 1000);
     fields.number("total-cpu-time-sys-ms", (last.system_us - first.system_us) / 1000);
   }
-  if (session->wanted.net) fields.number("total-net-bytes", session->net_bytes.all);
-  if (session->wanted.cpu) fields.keys("by-cpu-time-us", session->by_cpu.first(session->wanted.count), 1000);
-  if (session->wanted.net) fields.keys("by-net-bytes", session->by_net.first(session->wanted.count), 1);
+  if (profile->wanted.net) fields.number("total-net-bytes", profile->net_bytes.all);
+  if (profile->wanted.cpu) fields.keys("by-cpu-time-us", profile->by_cpu.first(profile->wanted.count), 1000);
+  if (profile->wanted.net) fields.keys("by-net-bytes", profile->by_net.first(profile->wanted.count), 1);
   fields.end();
 }
 

@@ -518,7 +518,7 @@ void Info::keysizes() {
 void Info::hotkeys() {
   section("Hotkeys");
   const HotKeys& hot_keys = context_.actions.hot_keys();
-  if (hot_keys.session()) number("hotkeys-tracking-active", hot_keys.active(view_.wall_us / 1000) ? 1 : 0);
+  if (hot_keys.profile()) number("hotkeys-tracking-active", hot_keys.active(view_.wall_us / 1000) ? 1 : 0);
 }
 
 namespace {

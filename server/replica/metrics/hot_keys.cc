@@ -53,37 +53,37 @@ std::vector<TopKeys::Key> TopKeys::first(std::size_t count) const {
 }
 
 void HotKeys::start(Wanted wanted, std::uint64_t wall_ms) {
-  session_.emplace();
-  session_->begin_ms = wall_ms;
-  if (wanted.duration_ms != 0) session_->end_ms = wall_ms + wanted.duration_ms;
-  session_->wanted = std::move(wanted);
+  profile_.emplace();
+  profile_->begin_ms = wall_ms;
+  if (wanted.duration_ms != 0) profile_->end_ms = wall_ms + wanted.duration_ms;
+  profile_->wanted = std::move(wanted);
 }
 
 void HotKeys::note_process(const ProcessView& process) {
-  session_->last_process_time = {process.user_cpu_us, process.system_cpu_us};
-  if (!session_->first_process_time) session_->first_process_time = session_->last_process_time;
+  profile_->last_process_time = {process.user_cpu_us, process.system_cpu_us};
+  if (!profile_->first_process_time) profile_->first_process_time = profile_->last_process_time;
 }
 
 void HotKeys::add(const commands::Command& command, std::span<const std::string_view> arguments, std::uint64_t taken_ns,
                   std::uint64_t bytes) {
-  Session& session = *session_;
+  HotKeysProfile& profile = *profile_;
   std::vector<std::uint32_t> positions;
   if (names_keys(command)) commands::find_key_positions(command, arguments, positions);
   if (positions.empty()) return;
   const std::size_t named = positions.size();
-  const std::vector<std::uint32_t>& slots = session.wanted.slots;
+  const std::vector<std::uint32_t>& slots = profile.wanted.slots;
   std::erase_if(positions, [&](std::uint32_t position) {
     return !slots.empty() && !std::ranges::binary_search(slots, store::slot_of(arguments[position]));
   });
   if (positions.empty()) return;
-  session.cpu_ns.selected += taken_ns;
-  session.net_bytes.selected += bytes;
-  if (session.seen++ % session.wanted.ratio != 0) return;
-  session.cpu_ns.sampled += taken_ns;
-  session.net_bytes.sampled += bytes;
+  profile.cpu_ns.selected += taken_ns;
+  profile.net_bytes.selected += bytes;
+  if (profile.seen++ % profile.wanted.ratio != 0) return;
+  profile.cpu_ns.sampled += taken_ns;
+  profile.net_bytes.sampled += bytes;
   for (const std::uint32_t position : positions) {
-    if (session.wanted.cpu) session.by_cpu.add(arguments[position], taken_ns / named);
-    if (session.wanted.net) session.by_net.add(arguments[position], bytes / named);
+    if (profile.wanted.cpu) profile.by_cpu.add(arguments[position], taken_ns / named);
+    if (profile.wanted.net) profile.by_net.add(arguments[position], bytes / named);
   }
 }
 

@@ -53,7 +53,7 @@ struct HotKeysTotals {
   std::uint64_t selected = 0;
   std::uint64_t sampled = 0;
 };
-struct HotKeysSession {
+struct HotKeysProfile {
   HotKeysWanted wanted;
   std::uint64_t begin_ms = 0;
   std::uint64_t end_ms = ~std::uint64_t{0};
@@ -76,20 +76,19 @@ struct HotKeysSession {
 class HotKeys {
  public:
   using Wanted = HotKeysWanted;
-  using Session = HotKeysSession;
 
   void start(Wanted wanted, std::uint64_t wall_ms);
-  void stop(std::uint64_t wall_ms) { session_->end_ms = wall_ms; }
-  void reset() { session_.reset(); }
-  [[nodiscard]] bool active(std::uint64_t wall_ms) const { return session_ && wall_ms < session_->end_ms; }
-  [[nodiscard]] const std::optional<Session>& session() const { return session_; }
+  void stop(std::uint64_t wall_ms) { profile_->end_ms = wall_ms; }
+  void reset() { profile_.reset(); }
+  [[nodiscard]] bool active(std::uint64_t wall_ms) const { return profile_ && wall_ms < profile_->end_ms; }
+  [[nodiscard]] const std::optional<HotKeysProfile>& profile() const { return profile_; }
 
   // Called for each command that a client of this node has run.
   void ran(const commands::Command& command, std::span<const std::string_view> arguments, std::uint64_t taken_ns,
            std::uint64_t bytes, std::uint64_t wall_ms) {
     if (!active(wall_ms)) return;
-    session_->cpu_ns.all += taken_ns;
-    session_->net_bytes.all += bytes;
+    profile_->cpu_ns.all += taken_ns;
+    profile_->net_bytes.all += bytes;
     add(command, arguments, taken_ns, bytes);
   }
   // Charges a command to its keys. Call this directly for a command inside a transaction, whose EXEC is part of the
@@ -99,7 +98,7 @@ class HotKeys {
   void note_process(const ProcessView& process);
 
  private:
-  std::optional<Session> session_;
+  std::optional<HotKeysProfile> profile_;
 };
 
 }  // namespace redraft::replica::local

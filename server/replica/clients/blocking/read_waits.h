@@ -32,10 +32,10 @@ class ReadWaits final : public store::Observer {
   // the order of their ids, as the others.
   template <class Concerns>
   [[nodiscard]] std::vector<std::uint64_t> take_woken(Concerns concerns) {
-    Sessions woken;
+    ClientIds woken;
     for (const auto& [db, name] : std::exchange(changed_, {})) {
       if (!concerns(db, std::string_view(name))) continue;
-      const Sessions& sessions = by_key_[db][name];
+      const ClientIds& sessions = by_key_[db][name];
       woken.insert(sessions.begin(), sessions.end());
     }
     return take({woken.begin(), woken.end()});
@@ -54,13 +54,13 @@ class ReadWaits final : public store::Observer {
     std::vector<std::string> keys;
     std::uint64_t until_us = 0;
   };
-  using Sessions = std::set<std::uint64_t>;
+  using ClientIds = std::set<std::uint64_t>;
 
   [[nodiscard]] std::vector<std::uint64_t> take(std::vector<std::uint64_t> sessions);
 
   std::map<std::uint64_t, Wait> waiting_;
-  std::map<std::uint32_t, std::map<std::string, Sessions, std::less<>>> by_key_;  // databases, then keys
-  std::map<std::uint64_t, Sessions> by_end_;                                      // of those whose time ends
+  std::map<std::uint32_t, std::map<std::string, ClientIds, std::less<>>> by_key_;  // databases, then keys
+  std::map<std::uint64_t, ClientIds> by_end_;                                      // of those whose time ends
   std::set<std::pair<std::uint32_t, std::string>> changed_;                       // awaited keys
   store::Breather& breather_;
 };
