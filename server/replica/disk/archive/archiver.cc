@@ -55,11 +55,10 @@ void Archiver::force_pass(std::uint64_t now_us) {
 }
 
 bool Archiver::pass_is_due(const Snapshots& snapshots) const {
-  if (!progress_ || view_.starting || !view_.error.empty()) return true;
+  if (!state_ || view_.starting || !view_.error.empty()) return true;
   if (now_us_ >= std::min(next_interval_us_, next_survey_us_)) return true;
-  const bool segment_is_full =
-      !offer_.pieces.empty() && progress_->cursor.position.segment < offer_.pieces.back().segment;
-  const bool new_snapshot = !snapshots.empty() && !progress_->copied.contains(snapshots.front().path) &&
+  const bool segment_is_full = !offer_.pieces.empty() && state_->cursor.position.segment < offer_.pieces.back().segment;
+  const bool new_snapshot = !snapshots.empty() && !state_->copied.contains(snapshots.front().path) &&
                             !corrupt_.contains(snapshots.front().path);
   return segment_is_full || new_snapshot || !folder_.manifest_exists();
 }
@@ -68,7 +67,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   if (Status surveyed = survey(); !surveyed) return surveyed.error();
   next_interval_us_ = now_us_ + options_.interval_us;
   if (Status copied = copy_all(snapshots); !copied) return copied.error();
-  if (progress_->diverged) {
+  if (state_->diverged) {
     folder_.discard_unfinished();
     warn_(
         fmt::format("This node's Raft log does not continue the archive in {}, as happens when the data directory is "
@@ -82,7 +81,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   const std::optional<Problem> problem = find_problem(snapshots);
   if (problem || folder_.ranges().empty()) return problem;
   if (Status labeled = folder_.label(offer_.shard); !labeled) return labeled.error();
-  const bool confirmed = confirmed_since_open() && offer_.confirmed.applied.index.value <= progress_->cursor.committed;
+  const bool confirmed = confirmed_since_open() && offer_.confirmed.applied.index.value <= state_->cursor.committed;
   const std::uint64_t idle_until_ms = confirmed ? offer_.confirmed.clock_ms : 0;
   if (Status done = folder_.commit(idle_until_ms, folder_.retention_horizon(options_.keep_ms)); !done) {
     return done.error();
@@ -96,8 +95,8 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
 // Checks that no known file has disappeared from the archive folder, and verifies some of the files.
 Status Archiver::survey() {
   const bool due = now_us_ >= next_survey_us_;
-  if (progress_ && !due && view_.error.empty() && folder_.manifest_exists()) return Done{};
-  if (Status opened = progress_ ? notice_changes() : open_folder(); !opened) return opened;
+  if (state_ && !due && view_.error.empty() && folder_.manifest_exists()) return Done{};
+  if (Status opened = state_ ? notice_changes() : open_folder(); !opened) return opened;
   if (Status intact = folder_.scrub(due ? kScrubBytesPerSurvey : 0); !intact) return intact;
   const std::uint64_t pause_us = folder_.contents().logs.size() * kSurveyPausePerFile_us;
   if (due) next_survey_us_ = now_us_ + std::max(options_.interval_us, pause_us);
@@ -107,7 +106,7 @@ Status Archiver::survey() {
 // Opens the folder of this node's newest timeline, and restarts reading the node's log from its beginning.
 Status Archiver::open_folder() {
   const bool is_first = view_.folder.empty();
-  progress_.reset();
+  state_.reset();
   restorable_ = {};
   feed_.keep_from(0);
   if (Status made = archive_files_.make_directories(options_.archive); !made) return made;
@@ -121,9 +120,9 @@ Status Archiver::open_folder() {
   const std::string path = options_.archive + "/" + timeline_name(offer_.name, view_.timeline);
   if (Status opened = folder_.open(path); !opened) return opened;
   view_.folder = path;
-  progress_ = Progress{};
-  progress_->opened_us = now_us_;
-  progress_->inherited_index = folder_.contents().last_index();
+  state_ = FolderState{};
+  state_->opened_us = now_us_;
+  state_->inherited_index = folder_.contents().last_index();
   if (!is_first) return Done{};
   for (const std::string& line : folder_.missing_at_open()) warn_("The archive has lost a file: " + line);
   view_.lost_files += folder_.missing_at_open().size();
@@ -132,7 +131,7 @@ Status Archiver::open_folder() {
 
 Status Archiver::notice_changes() {
   const Result<ArchiveFolder::Changes> changes = folder_.changes();
-  if (!changes) progress_.reset();
+  if (!changes) state_.reset();
   if (!changes) return changes.error();
   if (!changes->lost.empty()) {
     view_.lost_files += changes->lost.size();
@@ -150,43 +149,41 @@ Status Archiver::notice_changes() {
 Status Archiver::copy_all(const Snapshots& snapshots) {
   const ArchiveContents& contents = folder_.contents();
   const ArchiveFeed::EntryId applied = offer_.confirmed.applied;
-  const bool archive_is_ahead = applied.index.value < progress_->inherited_index ||
+  const bool archive_is_ahead = applied.index.value < state_->inherited_index ||
                                 std::ranges::any_of(contents.snapshots, [&](const ArchivedSnapshot& file) {
                                   return file.index <= applied.index.value && file.term > applied.term.value;
                                 });
-  if (confirmed_since_open() && archive_is_ahead) progress_->diverged = true;
+  if (confirmed_since_open() && archive_is_ahead) state_->diverged = true;
   if (awaits_first_snapshot()) {
     if (Status begun = begin_timeline(snapshots); !begun || awaits_first_snapshot()) return begun;
   }
-  progress_->floor_index =
+  state_->floor_index =
       std::max(view_.timeline > 1 ? contents.snapshots.front().index : 0, folder_.retention_horizon(options_.keep_ms));
   for (const wal::Piece& piece : offer_.pieces) {
-    if (piece.segment < progress_->cursor.position.segment || progress_->diverged) continue;
+    if (piece.segment < state_->cursor.position.segment || state_->diverged) continue;
     if (Status copied = copy_segment(piece, snapshots); !copied) return copied;
   }
-  return progress_->diverged ? Status(Done{}) : copy_snapshots(snapshots);
+  return state_->diverged ? Status(Done{}) : copy_snapshots(snapshots);
 }
 
 // Starts a timeline other than the first by copying a fresh snapshot. The timeline cannot start from the node's log,
 // which may still hold entries of the abandoned history.
 Status Archiver::begin_timeline(const Snapshots& snapshots) {
-  if (progress_->start_index == 0 && confirmed_since_open())
-    progress_->start_index = offer_.confirmed.applied.index.value;
-  if (progress_->start_index == 0 || snapshots.empty() || snapshots.front().index < progress_->start_index)
-    return Done{};
+  if (state_->start_index == 0 && confirmed_since_open()) state_->start_index = offer_.confirmed.applied.index.value;
+  if (state_->start_index == 0 || snapshots.empty() || snapshots.front().index < state_->start_index) return Done{};
   return copy_snapshot(snapshots.front());
 }
 
 // Archives the committed entries of one log segment. The cursor advances only once they are durable in the archive.
 Status Archiver::copy_segment(const wal::Piece& piece, const Snapshots& snapshots) {
-  Cursor cursor = progress_->cursor;
+  Cursor cursor = state_->cursor;
   const std::uint64_t offset = piece.segment == cursor.position.segment ? cursor.position.offset : 0;
   Status status = Done{};
   const auto visit = [&](const wal::RecordView& record) {
     cursor.filter.add(record);
     status = copy_committed(cursor);
     if (status && record.sequence.value % kRecordsPerProgress == 0) status = progress();
-    return status && !progress_->diverged;
+    return status && !state_->diverged;
   };
   if (offset < piece.end) {
     if (Status read = wal::read_intact_records(node_files_, piece, offset, visit); !read) return read;
@@ -199,29 +196,29 @@ Status Archiver::copy_segment(const wal::Piece& piece, const Snapshots& snapshot
     cursor.filter.commit(offer_.committed.index, offer_.committed.term);
     if (status) status = copy_committed(cursor);
   }
-  if (!status || progress_->diverged) return status;
+  if (!status || state_->diverged) return status;
   if (Status finished = folder_.finish_log(); !finished) return finished;
   cursor.position = {piece.segment, piece.end};
-  progress_->cursor = std::move(cursor);
+  state_->cursor = std::move(cursor);
   feed_.keep_from(first_unarchived().segment);
   return Done{};
 }
 
 Status Archiver::copy_committed(Cursor& cursor) {
   const std::vector<ArchivedSnapshot>& snapshots = folder_.contents().snapshots;
-  while (const std::optional<raft::Entry> entry = progress_->diverged ? std::nullopt : cursor.filter.next()) {
+  while (const std::optional<raft::Entry> entry = state_->diverged ? std::nullopt : cursor.filter.next()) {
     const auto fingerprint = ArchiveFolder::Fingerprint::of(*entry);
     // Terms never decrease along a log, so an entry whose term is below an earlier snapshot's is from an abandoned
     // history.
     const auto later = std::ranges::upper_bound(snapshots, fingerprint.index, {}, &ArchivedSnapshot::index);
     if (later != snapshots.begin() && fingerprint.term < std::prev(later)->term) continue;
-    if (fingerprint.index <= progress_->floor_index) continue;
+    if (fingerprint.index <= state_->floor_index) continue;
     if (!folder_.continues_log(*entry)) {
       if (Status finished = folder_.finish_log(); !finished) return finished;
     }
     const Result<bool> conflicts = folder_.conflicts_with(fingerprint);
     if (!conflicts) return conflicts.error();
-    progress_->diverged = *conflicts;
+    state_->diverged = *conflicts;
     if (Status added = *conflicts ? Status(Done{}) : folder_.append(*entry); !added) return added;
     // A new cluster has nothing to restore before its first entry with a clock.
     if (cursor.committed != 0 || fingerprint.clock_ms != 0) {
@@ -232,7 +229,7 @@ Status Archiver::copy_committed(Cursor& cursor) {
 }
 
 Status Archiver::copy_snapshots(const Snapshots& snapshots) {
-  Cursor& cursor = progress_->cursor;
+  Cursor& cursor = state_->cursor;
   bool is_newest = true;
   for (const snapshot::SnapshotFile& file : snapshots) {
     // A node can snapshot entries before they are durable in its own log. Postpone copying such a snapshot until the
@@ -241,10 +238,10 @@ Status Archiver::copy_snapshots(const Snapshots& snapshots) {
     if (logged != 0 && logged < file.index && !cursor.filter.lost_tail()) continue;
     cursor.committed = std::max(cursor.committed, file.index);
     const bool useful = std::exchange(is_newest, false) || folder_.log_with(file.index + 1) != nullptr;
-    if (!useful || file.index < progress_->floor_index || progress_->copied.contains(file.path)) continue;
-    if (Status copied = copy_snapshot(file); !copied || progress_->diverged) return copied;
+    if (!useful || file.index < state_->floor_index || state_->copied.contains(file.path)) continue;
+    if (Status copied = copy_snapshot(file); !copied || state_->diverged) return copied;
   }
-  std::erase_if(progress_->copied, [&](const std::string& path) {
+  std::erase_if(state_->copied, [&](const std::string& path) {
     return std::ranges::count(snapshots, path, &snapshot::SnapshotFile::path) == 0;
   });
   return Done{};
@@ -260,14 +257,14 @@ Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
     const snapshot::Metadata& metadata = (*source)->metadata();
     const Result<bool> conflicts = folder_.conflicts_with({metadata.index, metadata.term, metadata.clock_ms});
     if (!conflicts) return conflicts.error();
-    progress_->diverged = *conflicts;
+    state_->diverged = *conflicts;
     if (*conflicts) return Done{};
   }
   const Status added = source ? folder_.add(**source) : Error{ErrorCode::kCorrupt, source.error().message};
   if (!added && added.error().code != ErrorCode::kCorrupt) return added;
   if (added) {
     corrupt_.erase(file.path);
-    progress_->copied.insert(file.path);
+    state_->copied.insert(file.path);
     return Done{};
   }
   folder_.discard_unfinished();
@@ -280,10 +277,10 @@ Status Archiver::copy_snapshot(const snapshot::SnapshotFile& file) {
 
 std::optional<Archiver::Problem> Archiver::find_problem(const Snapshots& snapshots) const {
   if (awaits_first_snapshot()) {
-    return Problem{fmt::format("timeline {} waits for its first snapshot", view_.timeline), progress_->start_index};
+    return Problem{fmt::format("timeline {} waits for its first snapshot", view_.timeline), state_->start_index};
   }
   const ArchiveContents& contents = folder_.contents();
-  const Cursor& cursor = progress_->cursor;
+  const Cursor& cursor = state_->cursor;
   const std::vector<RestorableRange> ranges = folder_.ranges();
   const std::uint64_t restorable = ranges.empty() ? 0 : ranges.back().last_index;
   const std::uint64_t committed =
@@ -308,7 +305,7 @@ bool Archiver::awaits_first_snapshot() const {
 }
 
 wal::Position Archiver::first_unarchived() const {
-  return progress_->cursor.filter.first_waiting().value_or(progress_->cursor.position);
+  return state_->cursor.filter.first_waiting().value_or(state_->cursor.position);
 }
 
 Status Archiver::progress() {
@@ -323,7 +320,7 @@ void Archiver::report(const std::optional<Problem>& problem) {
               ? fmt::format("Archiving has failed, and the Raft log grows until it resumes: {}", problem->reason)
               : fmt::format("The archive cannot restore the newest state: {}", problem->reason));
   }
-  view_.ranges = progress_ ? folder_.ranges() : std::vector<RestorableRange>();
+  view_.ranges = state_ ? folder_.ranges() : std::vector<RestorableRange>();
   const bool healthy = !problem && !view_.ranges.empty();
   if (healthy && !view_.error.empty()) warn_("The archive can be restored again, " + describe(view_.ranges.back()));
   view_.error = problem ? problem->reason : "";

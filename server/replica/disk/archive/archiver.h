@@ -49,7 +49,7 @@ class Archiver {
     std::uint64_t committed = 0;  // the highest index that the archive must be able to restore
   };
   // The state of one timeline's folder since it was last listed.
-  struct Progress {
+  struct FolderState {
     std::uint64_t opened_us = 0;
     std::uint64_t inherited_index = 0;  // the archive's last index when the folder was opened
     std::uint64_t start_index = 0;      // a new timeline must begin with a snapshot at or after this index
@@ -78,7 +78,7 @@ class Archiver {
   [[nodiscard]] Status copy_snapshot(const snapshot::SnapshotFile& file);
   [[nodiscard]] std::optional<Problem> find_problem(const Snapshots& snapshots) const;
 
-  [[nodiscard]] bool confirmed_since_open() const { return offer_.confirmed.asked_us > progress_->opened_us; }
+  [[nodiscard]] bool confirmed_since_open() const { return offer_.confirmed.asked_us > state_->opened_us; }
   [[nodiscard]] bool awaits_first_snapshot() const;
   [[nodiscard]] wal::Position first_unarchived() const;
   [[nodiscard]] Status progress();
@@ -95,7 +95,7 @@ class Archiver {
   std::uint64_t now_us_ = 0;  // the time at which the current `step` call began
   ArchiveFeed::Offer offer_;  // what the feed offered when the current `step` call began
   ArchiveFolder folder_;
-  std::optional<Progress> progress_;  // unset while the archive folder still has to be opened
+  std::optional<FolderState> state_;  // unset while the archive folder still has to be opened
   std::uint64_t retry_us_ = 0;      // no pass before this time
   std::uint64_t next_interval_us_ = 0;
   std::uint64_t next_survey_us_ = 0;
