@@ -38,9 +38,5 @@ struct Excerpt {
 // `max_bytes`. Requires that the excerpt does not cover the key, and a context with a RESP2 writer that nobody reads.
 void encode_excerpt(Context& context, const store::Key& key, const Excerpt& excerpt, std::uint64_t max_bytes,
                     store::Encoder& to);
-// Reads the rest of a stand-in after its size, and stores it under that name.
-// Returns false if it is malformed.
-[[nodiscard]] bool load_stand_in(store::Store& store, std::uint32_t db, std::string_view name, store::Decoder& from,
-                                 std::uint64_t deadline_ms, store::Breather& breather);
 
 }  // namespace redraft::commands

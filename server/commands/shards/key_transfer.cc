@@ -1,6 +1,8 @@
 #include "server/commands/shards/key_transfer.h"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <limits>
 #include <memory>
 #include <string>
@@ -8,11 +10,11 @@
 #include "base/plain_text.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/serialization.h"
-#include "server/commands/shards/excerpt.h"
 #include "server/commands/shards/value_parts.h"
 #include "server/store/array.h"
 #include "server/store/bloom.h"
 #include "server/store/json.h"
+#include "server/store/stream.h"
 
 namespace redraft::commands {
 
@@ -94,6 +96,47 @@ std::unique_ptr<store::Object> load_transferred_object(store::Store& store, Tran
   Result<rdb::Loaded> loaded = rdb::load_value(store, type, reader, breather, kThirdLevel);
   if (!loaded || !reader.at_end()) return nullptr;
   return std::move(loaded->object);
+}
+
+bool add_to_stand_in(store::Object& value, store::Decoder& from) {
+  const std::string_view element = from.bytes();
+  switch (value.type()) {
+    case store::Type::kList:
+      return static_cast<store::List&>(value).push_back(element), true;
+    case store::Type::kSet:
+      return static_cast<store::Set&>(value).add(element), true;
+    case store::Type::kSortedSet: {
+      const auto score = std::bit_cast<double>(from.number());
+      return !std::isnan(score) && (static_cast<store::SortedSet&>(value).set(element, score), true);
+    }
+    case store::Type::kStream: {
+      auto& stream = static_cast<store::Stream&>(value);
+      return stream.find_group(element) == nullptr && (stream.create_group(element, {}, 0), true);
+    }
+    default:
+      return false;
+  }
+}
+
+// Reads the rest of a stand-in after its size (excerpt.cc), and stores it. Returns false if it is malformed.
+bool load_stand_in(store::Store& store, std::uint32_t db, std::string_view name, store::Decoder& from,
+                   std::uint64_t deadline_ms, store::Breather& breather) {
+  const store::TypeRecord* const record = store::find_type(static_cast<std::uint8_t>(from.number(0xff)));
+  if (record == nullptr || !from.ok()) return false;
+  if (record->type == store::Type::kString) return store.set_string(db, name, {}, deadline_ms), from.done();
+  if (record->type == store::Type::kJson) return store.set_json(db, name, "null", deadline_ms), from.done();
+  std::unique_ptr<store::Object> value = store.make_object(*record);
+  if (record->type == store::Type::kHash) static_cast<store::Hash&>(*value).set({}, {});
+  if (record->type == store::Type::kArray) static_cast<store::Array&>(*value).set(0, {});
+  if (record->type == store::Type::kBloom) {
+    static_cast<store::Bloom&>(*value).initialize(store::BloomShape::sized_for(1, 0.1, 0).value());
+  }
+  for (store::Steps steps(breather); from.more(); steps.step()) {
+    if (!add_to_stand_in(*value, from)) return false;
+  }
+  if (!from.done() || (value->size() == 0 && record->type != store::Type::kStream)) return false;
+  store.put_object(db, name, std::move(value), deadline_ms);
+  return true;
 }
 
 }  // namespace
