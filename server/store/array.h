@@ -77,6 +77,7 @@ class Array final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void fill_as_stand_in() override { set(0, {}); }
   void remember_header() const override;
 
  private:

@@ -74,6 +74,7 @@ class Bloom final : public Object {
   // Returns the number of bytes in all layers.
   [[nodiscard]] std::size_t size() const override { return bytes_; }
   [[nodiscard]] std::size_t memory() const override;
+  [[nodiscard]] std::size_t layer_count() const override { return shape_.layers.size(); }
   [[nodiscard]] bool small() const override { return bytes_ <= kPageBytes; }
   void encode(std::string& to) const override;
   [[nodiscard]] Status decode(std::string_view from) override;
@@ -87,6 +88,7 @@ class Bloom final : public Object {
   [[nodiscard]] std::uint64_t digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const override;
   [[nodiscard]] std::unique_ptr<Object> copy(Breather& breather) const override;
   [[nodiscard]] bool free_some(std::size_t& elements) override;
+  void fill_as_stand_in() override { initialize(BloomShape::sized_for(1, 0.1, 0).value()); }
   void remember_header() const override;
 
  private:

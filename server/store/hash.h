@@ -108,6 +108,7 @@ class Hash final : public Collection<FieldTraits> {
   }
 
   [[nodiscard]] Type type() const override { return Type::kHash; }
+  void fill_as_stand_in() override { set({}, {}); }
   [[nodiscard]] std::string_view encoding() const override;
   [[nodiscard]] std::size_t size() const override { return count() + (expires() ? expiring().size() : 0); }
   [[nodiscard]] std::size_t held() const override { return count() + (expires() ? expiring().held() : 0); }

@@ -93,6 +93,8 @@ class Object {
   // The bytes of the live elements' contents, without visiting all elements. Unlike `memory`, the result is the same on
   // every node. It is 0 for a value whose `size` counts bytes.
   [[nodiscard]] virtual std::uint64_t content_bytes() const { return 0; }
+  // The number of separately allocated layers, each of which has a fixed overhead.
+  [[nodiscard]] virtual std::size_t layer_count() const { return 0; }
   // Elements in memory, those that have expired too.
   [[nodiscard]] virtual std::size_t held() const { return size(); }
   // Elements may expire by themselves: it is a hash (Hash::expires).
@@ -128,6 +130,8 @@ class Object {
   // Gives memory back and takes what that cost off `elements`, about; true when nothing is left.
   [[nodiscard]] virtual bool free_some(std::size_t& elements) = 0;
 
+  // Gives a new value the least content with which it can exist, if its type sends no elements in a stand-in.
+  virtual void fill_as_stand_in() {}
   // Called when the value becomes `journaled`. It remembers the fields whose changes record no step of their own.
   virtual void remember_header() const {}
 

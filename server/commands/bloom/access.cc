@@ -46,7 +46,7 @@ store::Bloom* create_bloom(Context& context, const std::optional<store::BloomSha
     context.reply.error(kBloomTooLarge);
     return nullptr;
   }
-  if (!claim_value(context, {context.db, key}, bytes + shape->layers.size() * kNominalBloomLayerBytes)) return nullptr;
+  if (!claim_value(context, {context.db, key}, bytes + shape->layers.size() * kNominalLayerBytes)) return nullptr;
   std::unique_ptr<store::Bloom> made = context.store.make_object<store::Bloom>();
   store::Bloom* const filter = made.get();
   filter->initialize(*shape);
@@ -65,7 +65,7 @@ bool grow_bloom(Context& context, store::Bloom& filter) {
     context.reply.error("ERR the filter is full and has reached its maximum size or number of sub-filters");
     return false;
   }
-  if (!claim_memory(context, layer->bytes + kNominalBloomLayerBytes)) return false;
+  if (!claim_memory(context, layer->bytes + kNominalLayerBytes)) return false;
   filter.add_layer(*layer);
   return true;
 }

@@ -19,7 +19,7 @@ namespace redraft::commands {
 inline constexpr std::uint64_t kNominalKeyBytes = 32;
 inline constexpr std::uint64_t kNominalElementBytes = 24;
 inline constexpr std::uint64_t kNominalListElementBytes = 4;
-inline constexpr std::uint64_t kNominalBloomLayerBytes = 96;
+inline constexpr std::uint64_t kNominalLayerBytes = 96;
 
 // An estimate of a write's memory, made before it runs. Most writes store their arguments, so the leader checks them
 // before it logs them. An open-ended write (a script, SETBIT, COPY, ...) can add any amount, and is checked at apply.

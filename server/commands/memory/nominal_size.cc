@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <string_view>
 
-#include "server/store/bloom.h"
 #include "server/store/stream.h"
 
 namespace redraft::commands {
@@ -70,10 +69,7 @@ std::uint64_t nominal_outline(Context& context, const store::Object& value) {
 }
 
 std::uint64_t nominal_size(Context& context, const store::Object& value) {
-  const std::uint64_t outline = nominal_outline(context, value);
-  if (value.type() == store::Type::kBloom) {
-    return outline + static_cast<const store::Bloom&>(value).shape().layers.size() * kNominalBloomLayerBytes;
-  }
+  const std::uint64_t outline = nominal_outline(context, value) + value.layer_count() * kNominalLayerBytes;
   return outline + (context.level >= kFourthLevel ? value.content_bytes() : visited_content_bytes(context, value));
 }
 

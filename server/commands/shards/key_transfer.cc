@@ -11,8 +11,6 @@
 #include "server/commands/rdb/values.h"
 #include "server/commands/serialization.h"
 #include "server/commands/shards/value_parts.h"
-#include "server/store/array.h"
-#include "server/store/bloom.h"
 #include "server/store/json.h"
 #include "server/store/stream.h"
 
@@ -123,14 +121,11 @@ bool load_stand_in(store::Store& store, std::uint32_t db, std::string_view name,
                    std::uint64_t deadline_ms, store::Breather& breather) {
   const store::TypeRecord* const record = store::find_type(static_cast<std::uint8_t>(from.number(0xff)));
   if (record == nullptr || !from.ok()) return false;
-  if (record->type == store::Type::kString) return store.set_string(db, name, {}, deadline_ms), from.done();
-  if (record->type == store::Type::kJson) return store.set_json(db, name, "null", deadline_ms), from.done();
+  if (record->type == store::Type::kString) store.set_string(db, name, {}, deadline_ms);
+  if (record->type == store::Type::kJson) store.set_json(db, name, "null", deadline_ms);
+  if (record->type == store::Type::kString || record->type == store::Type::kJson) return from.done();
   std::unique_ptr<store::Object> value = store.make_object(*record);
-  if (record->type == store::Type::kHash) static_cast<store::Hash&>(*value).set({}, {});
-  if (record->type == store::Type::kArray) static_cast<store::Array&>(*value).set(0, {});
-  if (record->type == store::Type::kBloom) {
-    static_cast<store::Bloom&>(*value).initialize(store::BloomShape::sized_for(1, 0.1, 0).value());
-  }
+  value->fill_as_stand_in();
   for (store::Steps steps(breather); from.more(); steps.step()) {
     if (!add_to_stand_in(*value, from)) return false;
   }
