@@ -269,6 +269,14 @@ std::uint16_t save_value(const store::Store& store, const store::Key& key, std::
   return kVersionWritten;
 }
 
+std::span<const NewerType> newer_types() {
+  static constexpr NewerType kTypes[] = {
+      {store::Type::kJson, "ReJSON", ""},
+      {store::Type::kBloom, "bf", "the data contains Bloom filters, which Valkey cannot load"},
+      {store::Type::kArray, "", "the data contains arrays, which only Redis 8.8 and later can load"}};
+  return kTypes;
+}
+
 void seal_payload(std::string& payload, std::uint16_t version, store::Breather* breather) {
   payload.push_back(static_cast<char>(version & 0xff));
   payload.push_back(static_cast<char>(version >> 8));

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,14 @@ struct Loaded {
 // returns the version of the format that knows this form. An array has one form only, whatever `version_max` is.
 [[nodiscard]] std::uint16_t save_value(const store::Store& store, const store::Key& key, std::string& to,
                                        store::Breather& breather, std::uint16_t version_max = kVersionMax);
+
+// What a server needs in order to load a type that Redis 7.0 lacks.
+struct NewerType {
+  store::Type type;
+  std::string_view module;  // empty if the type needs Redis 8.8 instead
+  std::string_view error;   // for a server that cannot load it; empty if Valkey can
+};
+[[nodiscard]] std::span<const NewerType> newer_types();
 
 // RDB's length and string, for FUNCTION DUMP too.
 void put_length(std::string& to, std::uint64_t length);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/commands/rdb/search_indexes.h"
+#include "server/commands/rdb/values.h"
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/version.h"
 #include "server/search/registry.h"
@@ -45,8 +46,9 @@ void SnapshotDump::begin() {
   file_.aux_field("redis-bits", "64");
   file_.aux_field("ctime", std::to_string(store.to_wall_ms(store.clock_ms()) / 1000));
   if (form_ != Form::kFunctions) {
-    if (keys_.has(store::Type::kJson)) file_.aux_field(rdb::kModuleField, "ReJSON");
-    if (keys_.has(store::Type::kBloom)) file_.aux_field(rdb::kModuleField, "bf");
+    for (const rdb::NewerType& newer : rdb::newer_types()) {
+      if (keys_.has(newer.type) && !newer.module.empty()) file_.aux_field(rdb::kModuleField, newer.module);
+    }
     for (const std::vector<std::string>& command : search::registry_commands(store)) {
       file_.aux_field(rdb::kSearchField, rdb::encode_command(command));
     }
@@ -83,14 +85,12 @@ Status SnapshotDump::survey(const snapshot::Chunk* chunk) {
   const bool keeps_field_ttls = form_ == Form::kRdbAlone || form_ == Form::kValkey;
   if (keeps_field_ttls && keys_.fields_expire()) file_.keep_field_ttls(form_ == Form::kValkey);
   if (form_ == Form::kRdbAlone && keys_.needs_redis8()) file_.use_redis8_format();
-  if (form_ == Form::kValkey && keys_.has(store::Type::kBloom)) {
-    return Error{ErrorCode::kUnsupported, "the data contains Bloom filters, which Valkey cannot load"};
+  for (const rdb::NewerType& newer : rdb::newer_types()) {
+    if (!keys_.has(newer.type) || newer.error.empty() || form_ == Form::kFunctions) continue;
+    const bool is_refused = form_ == Form::kValkey || (form_ == Form::kRedis70 && newer.module.empty());
+    if (is_refused) return Error{ErrorCode::kUnsupported, std::string(newer.error)};
+    if (newer.module.empty()) file_.allow_arrays();
   }
-  if (!keys_.has(store::Type::kArray) || form_ == Form::kFunctions) return Done{};
-  if (form_ == Form::kValkey || form_ == Form::kRedis70) {
-    return Error{ErrorCode::kUnsupported, "the data contains arrays, which only Redis 8.8 and later can load"};
-  }
-  file_.allow_arrays();
   return Done{};
 }
 
