@@ -4,7 +4,7 @@ add_library(admin
   drill.cc endpoint.cc help.cc log_search.cc members.cc migration.cc read_progress.cc report.cc
   newcomer.cc status.cc upgrade.cc)
 target_sources(admin PRIVATE rebalance.cc shard_check.cc shard_commands.cc shards.cc traffic.cc)
-target_sources(admin PRIVATE bootstrap.cc named_nodes.cc node_group.cc restore_cluster.cc restore_source.cc)
+target_sources(admin PRIVATE bootstrap.cc named_nodes.cc node_group.cc restore_cluster.cc lazy_source.cc)
 target_sources(admin PRIVATE full_group.cc recover.cc shard_restore.cc waiting_node.cc)
 target_link_libraries(admin PUBLIC tools http_answers version fmt::fmt PRIVATE OpenSSL::Crypto)
 

@@ -73,12 +73,6 @@ int Node::level() const {
   return static_cast<int>(answered() ? std::max(1.0, info.number("raft_level")) : member.level);
 }
 
-Result<Cluster> Cluster::open(const Arguments& arguments) {
-  const Result<Endpoint> first = endpoint_of_node(arguments);
-  if (!first) return first.error();
-  return open(*first);
-}
-
 Result<Cluster> Cluster::open(const Endpoint& first) {
   Cluster cluster(first);
   if (const Status surveyed = cluster.survey(); !surveyed) return surveyed.error();

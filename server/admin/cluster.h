@@ -44,8 +44,7 @@ inline constexpr std::string_view kDrainMarkDirective = "proc-title-template";
 // A running cluster, or one shard of it, found through any of its nodes.
 class Cluster {
  public:
-  // Connects to the node that the common options name, and runs `survey`.
-  [[nodiscard]] static Result<Cluster> open(const Arguments& arguments);
+  // Connects to a node, and runs `survey`.
   [[nodiscard]] static Result<Cluster> open(const Endpoint& first);
 
   // Queries all members, in parallel. Invalidates the references to nodes. Fails only if no known node answers.

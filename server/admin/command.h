@@ -12,9 +12,6 @@
 
 namespace redraft::admin {
 
-// The exit status for a wrong command line (EX_USAGE). No command uses it for anything else.
-inline constexpr int kUsageStatus = 64;
-
 // An option or a positional argument.
 struct Parameter {
   enum class Kind : std::uint8_t { kOptional, kRequired, kOneOrMore, kZeroOrMore, kNumber };
@@ -59,9 +56,5 @@ struct Command {
 // These tables define the parser, the help, the man page and the completion.
 [[nodiscard]] std::span<const Command> all_commands();
 [[nodiscard]] std::span<const Parameter> common_options();
-
-[[nodiscard]] inline Error refusal(std::string message) {
-  return {ErrorCode::kInvalid, std::move(message)};
-}
 
 }  // namespace redraft::admin

@@ -7,8 +7,6 @@
 #include <iostream>
 #include <utility>
 
-#include "server/admin/command.h"
-
 namespace redraft::admin {
 namespace {
 
@@ -107,6 +105,28 @@ int Console::finish(const Status& status) {
   if (std::fflush(output_) == 0 && std::ferror(output_) == 0) return exit_status_;
   std::perror("Cannot write the result");
   return std::max(exit_status_, 1);
+}
+
+Status wait_with_notes(std::chrono::seconds timeout, Console& console,
+                       const std::function<Status(client::Wait&)>& attempt) {
+  using std::chrono::steady_clock;
+  constexpr std::chrono::seconds kFirstNoteDelay{2};
+  constexpr std::chrono::seconds kNoteInterval{5};
+  auto next_note = steady_clock::now() + kFirstNoteDelay;
+  std::string noted;
+  client::Wait wait(timeout);
+  const Status done = wait.until([&] {
+    Status outcome = attempt(wait);
+    if (client::failed_with(outcome, ErrorCode::kLoading)) wait.progressed();
+    if (!outcome && outcome.error().message != noted && steady_clock::now() >= next_note) {
+      noted = outcome.error().message;
+      console.note("Waiting. " + noted);
+      next_note = steady_clock::now() + kNoteInterval;
+    }
+    return outcome;
+  });
+  if (done || !client::may_retry(done.error())) return done;
+  return refusal(fmt::format("Timed out after {} s. {}", timeout.count(), done.error().message));
 }
 
 }  // namespace redraft::admin

@@ -3,15 +3,24 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/json.h"
 #include "base/result.h"
+#include "server/client/wait.h"
 #include "server/tools/progress.h"
 
 namespace redraft::admin {
+
+// The exit status for a wrong command line (EX_USAGE). No command uses it for anything else.
+inline constexpr int kUsageStatus = 64;
+
+[[nodiscard]] inline Error refusal(std::string message) {
+  return {ErrorCode::kInvalid, std::move(message)};
+}
 
 using Table = std::vector<std::vector<std::string>>;  // the first row has the titles
 [[nodiscard]] std::string format_table(const Table& rows);
@@ -56,5 +65,9 @@ class Console {
   bool bar_is_shown_ = false;
   std::chrono::steady_clock::time_point next_bar_;
 };
+
+// Runs a client::Wait. If it takes long, shows the reason that `attempt` gives. A node that loads makes progress.
+[[nodiscard]] Status wait_with_notes(std::chrono::seconds timeout, Console& console,
+                                     const std::function<Status(client::Wait&)>& attempt);
 
 }  // namespace redraft::admin

@@ -18,7 +18,6 @@
 #include <system_error>
 
 #include "base/unique_fd.h"
-#include "server/admin/command.h"
 #include "server/client/blocking_client.h"
 #include "server/client/wait.h"
 #include "server/http/info.h"

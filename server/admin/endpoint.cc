@@ -108,4 +108,11 @@ Result<Endpoint> endpoint_of_source(const Arguments& arguments, std::string_view
   return complete(std::move(endpoint), arguments, *uses_tls);
 }
 
+client::Login restored_login(const Arguments& arguments, client::Login login) {
+  const char* const password = std::getenv("REDRAFT_RESTORED_AUTH");
+  login.user = arguments.text("--restored-user");
+  login.password = arguments.text("--restored-pass", password == nullptr ? "" : password);
+  return login;
+}
+
 }  // namespace redraft::admin

@@ -19,5 +19,7 @@ using client::Request;
 // Returns the Redis at `text`, which is HOST:PORT or a URL. It shares the certificate options with the nodes, but not
 // their login.
 [[nodiscard]] Result<Endpoint> endpoint_of_source(const Arguments& arguments, std::string_view text);
+// Returns `login` with the user and password of --restored-user and --restored-pass.
+[[nodiscard]] client::Login restored_login(const Arguments& arguments, client::Login login);
 
 }  // namespace redraft::admin

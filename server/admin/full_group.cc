@@ -12,8 +12,6 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::chrono::seconds kFirstNoteDelay{2};
-constexpr std::chrono::seconds kNoteInterval{5};
 constexpr std::chrono::seconds kInviteInterval{1};
 // The other shards report a shard as silent until its next heartbeats, and old locks end within a second.
 constexpr std::chrono::seconds kHealthPatience{15};
@@ -55,25 +53,6 @@ std::pair<std::size_t, double> work_done(const Cluster& cluster) {
 }
 
 }  // namespace
-
-Status wait_with_notes(std::chrono::seconds timeout, Console& console,
-                       const std::function<Status(client::Wait&)>& attempt) {
-  auto next_note = steady_clock::now() + kFirstNoteDelay;
-  std::string noted;
-  client::Wait wait(timeout);
-  const Status done = wait.until([&] {
-    Status outcome = attempt(wait);
-    if (client::failed_with(outcome, ErrorCode::kLoading)) wait.progressed();
-    if (!outcome && outcome.error().message != noted && steady_clock::now() >= next_note) {
-      noted = outcome.error().message;
-      console.note("Waiting. " + noted);
-      next_note = steady_clock::now() + kNoteInterval;
-    }
-    return outcome;
-  });
-  if (done || !client::may_retry(done.error())) return done;
-  return refusal(fmt::format("Timed out after {} s. {}", timeout.count(), done.error().message));
-}
 
 Status wait_until_full(NodeGroup& group, Console& console, Logins logins) {
   std::pair<std::size_t, double> work;

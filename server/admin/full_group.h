@@ -1,17 +1,10 @@
 #pragma once
 
-#include <chrono>
 #include <cstddef>
-#include <functional>
 
 #include "server/admin/node_group.h"
-#include "server/client/wait.h"
 
 namespace redraft::admin {
-
-// Runs a client::Wait. If it takes long, shows the reason that `attempt` gives. A node that loads makes progress.
-[[nodiscard]] Status wait_with_notes(std::chrono::seconds timeout, Console& console,
-                                     const std::function<Status(client::Wait&)>& attempt);
 
 // A copy of a shard has the users of its backup until it is reattached, and then those of the cluster.
 enum class Logins : std::uint8_t { kFinal, kMayChange };

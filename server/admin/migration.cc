@@ -318,7 +318,8 @@ Status migrate(const Arguments& arguments, Console& console) {
   if (!source) return source.error();
   const bool cuts_over = !arguments.has("--no-cutover");
   if (Status possible = cuts_over ? console.check_can_confirm() : Done{}; !possible) return possible;
-  Result<Cluster> cluster = Cluster::open(arguments);
+  const Result<Endpoint> node = endpoint_of_node(arguments);
+  Result<Cluster> cluster = node ? Cluster::open(*node) : node.error();
   if (!cluster) return cluster.error();
   Migration migration(std::move(*cluster), *source, console);
   Status done = migration.follow();

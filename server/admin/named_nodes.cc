@@ -102,7 +102,7 @@ Result<NamedNodes> NamedNodes::ask(const Arguments& arguments, Console& console)
   for (const std::vector<client::ServerAddress>& addresses : lists) {
     Nodes& nodes = named.lists_.emplace_back();
     for (const client::ServerAddress& address : addresses) {
-      WaitingNode node = WaitingNode(*common, arguments).at(address);
+      WaitingNode node = WaitingNode(*common, restored_login(arguments, common->login)).at(address);
       const Status asked = wait_with_notes(common->change_timeout, console, [&](client::Wait&) {
         const Status answered = node.refresh();
         const bool restarts = answered && node.status().text("state") == "restarting";

@@ -8,7 +8,6 @@
 
 #include "base/crc32c.h"
 #include "base/file_system.h"
-#include "server/admin/full_group.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {

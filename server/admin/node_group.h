@@ -15,7 +15,7 @@
 // The groups that wait for a cluster (`bootstrap no`), and the steps that bring restored data to one:
 //
 //   1. NamedNodes::groups (named_nodes.h), and check_is_waiting
-//   2. restore offline into a ScratchDirectory (restore_source.h), with the founder's id as the node's id
+//   2. restore offline into a ScratchDirectory (lazy_source.h), with the founder's id as the node's id
 //   3. send and install
 //   4. wait_until_full and wait_until_healthy (full_group.h), and finish
 //

@@ -94,7 +94,7 @@ Status complete_recovery(const Survivor& kept, bool is_confirmed, Console& conso
     if (Status discarded = restart_survivor(*other, "DISCARD"); !discarded) return discarded;
   }
   console.json().name("survivor").text(kept.endpoint.address.text());
-  WaitingNode survivor(kept.endpoint, {});
+  WaitingNode survivor(kept.endpoint, restored_login({}, kept.endpoint.login));
   if (Status asked = survivor.refresh(); !asked) return asked;
   NodeGroup group = NodeGroup::of_survivor(survivor, kept.former->addresses, kept.former->voters);
   const Status full = wait_until_full(group, console);

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/format_utc.h"
 #include "server/admin/full_group.h"
+#include "server/admin/lazy_source.h"
 #include "server/admin/named_nodes.h"
-#include "server/admin/restore_source.h"
 #include "server/http/units.h"
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
@@ -36,7 +36,7 @@ Error source_error(const Error& error, Console& console) {
   return {error.code, "Restore failed, and nothing was changed: " + error.message};
 }
 
-Result<NamedNodes::Sizes> sizes_in_source(RestoreSource& source, Console& console) {
+Result<NamedNodes::Sizes> sizes_in_source(LazySource& source, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
   if (!plan) return source_error(plan.error(), console);
@@ -45,7 +45,7 @@ Result<NamedNodes::Sizes> sizes_in_source(RestoreSource& source, Console& consol
   return sizes;
 }
 
-Result<std::vector<PreparedShard>> prepare_shards(RestoreSource& source, const std::vector<NodeGroup>& groups,
+Result<std::vector<PreparedShard>> prepare_shards(LazySource& source, const std::vector<NodeGroup>& groups,
                                                   const std::string& scratch, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
@@ -97,7 +97,7 @@ std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std
 }
 
 // Reads the source, asks the operator, and sends each group its data.
-Status begin_restore(RestoreSource& source, std::vector<NodeGroup>& groups, const ScratchDirectory& scratch,
+Status begin_restore(LazySource& source, std::vector<NodeGroup>& groups, const ScratchDirectory& scratch,
                      Console& console) {
   const Result<std::vector<PreparedShard>> prepared = prepare_shards(source, groups, scratch.path(), console);
   if (!prepared) return prepared.error();
@@ -202,7 +202,7 @@ Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& o
   Result<NamedNodes::Sizes> sizes = named->sizes_of_begun_restore();
   if (!sizes) return sizes.error();
   if (Status possible = console.check_can_confirm(); !possible && arguments.text("SOURCE") == "-") return possible;
-  Result<RestoreSource> source = RestoreSource::open(options, **scratch, console);
+  Result<LazySource> source = LazySource::open(options, **scratch, console);
   if (!source) return source_error(source.error(), console);
   if (!named->any_has_data()) sizes = sizes_in_source(*source, console);
   Result<std::vector<NodeGroup>> groups = sizes ? named->groups(*sizes, console) : sizes.error();

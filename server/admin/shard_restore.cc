@@ -11,8 +11,8 @@
 #include "server/admin/backups.h"
 #include "server/admin/full_group.h"
 #include "server/admin/handlers.h"
+#include "server/admin/lazy_source.h"
 #include "server/admin/named_nodes.h"
-#include "server/admin/restore_source.h"
 #include "server/admin/shards.h"
 #include "server/commands/feature_level.h"
 #include "server/net/disk_threads.h"
@@ -144,7 +144,7 @@ Error unreadable_source(const Error& error, Console& console) {
 }
 
 // Prints the plan and asks. Then creates the data directory of a copy that reattaches itself.
-Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, RestoreSource& input, tools::RestoreDestination to,
+Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, LazySource& input, tools::RestoreDestination to,
                                          const std::string& target, Console& console) {
   if (cluster.listed() != nullptr && cluster.listed()->has_leader()) {
     return refusal(fmt::format("Nothing was changed. Shard {} has a leader, so it is not lost", cluster.lost));
@@ -168,7 +168,7 @@ Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, RestoreSource
   return summary->point;
 }
 
-Status restore_into_directory(RemainingShards& cluster, RestoreSource& source, const Arguments& arguments,
+Status restore_into_directory(RemainingShards& cluster, LazySource& source, const Arguments& arguments,
                               Console& console) {
   const tools::RestoreDestination to{arguments.text("--dir"), raft::NodeId{arguments.number("--node-id", 1)}};
   if (to.directory.empty() || to.node.value == 0)
@@ -184,7 +184,7 @@ Status restore_into_directory(RemainingShards& cluster, RestoreSource& source, c
   return Done{};
 }
 
-Status send_copy(RemainingShards& cluster, RestoreSource& source, NodeGroup& group, const ScratchDirectory& scratch,
+Status send_copy(RemainingShards& cluster, LazySource& source, NodeGroup& group, const ScratchDirectory& scratch,
                  const std::string& fingerprint, Console& console) {
   if (const Status waits = group.check_is_waiting(console); !waits) {
     return refusal("Nothing was changed. " + waits.error().message);
@@ -201,7 +201,7 @@ Status send_copy(RemainingShards& cluster, RestoreSource& source, NodeGroup& gro
               : refusal(sent.error().message + ". The nodes still wait. Run the command again");
 }
 
-Status restore_onto_nodes(RemainingShards& cluster, RestoreSource& source, const Arguments& arguments,
+Status restore_onto_nodes(RemainingShards& cluster, LazySource& source, const Arguments& arguments,
                           const ScratchDirectory& scratch, Console& console) {
   const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
   Result<NamedNodes::Sizes> sizes = named ? named->sizes_of_begun_restore() : named.error();
@@ -241,7 +241,7 @@ Status restore_shard(const Arguments& arguments, Console& console) {
   if (Status possible = console.check_can_confirm(); !possible && options->paths.front() == "-") return possible;
   const Result<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::create();
   if (!scratch) return scratch.error();
-  Result<RestoreSource> source = RestoreSource::open(*options, **scratch, console);
+  Result<LazySource> source = LazySource::open(*options, **scratch, console);
   if (!source) return unreadable_source(source.error(), console);
   Result<std::vector<Shard>> shards = open_shards(arguments);
   if (!shards) return shards.error();

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "base/hex.h"
@@ -38,11 +37,8 @@ std::string RestoreRecord::text() const {
                      source, began_ms, shard, groups, index, time_ms, bytes, voters);
 }
 
-WaitingNode::WaitingNode(const Endpoint& endpoint, const Arguments& arguments)
-    : endpoint_(endpoint), logins_(2, endpoint.login) {
-  const char* const password = std::getenv("REDRAFT_RESTORED_AUTH");
-  logins_[1].user = arguments.text("--restored-user");
-  logins_[1].password = arguments.text("--restored-pass", password == nullptr ? "" : password);
+WaitingNode::WaitingNode(const Endpoint& endpoint, const client::Login& restored)
+    : endpoint_(endpoint), logins_{endpoint.login, restored} {
   std::erase_if(logins_, [](const client::Login& login) { return login.password.empty(); });
   logins_.push_back({.user = {}, .password = {}, .tls = endpoint.login.tls, .cluster = {}});
 }

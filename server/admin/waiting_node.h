@@ -21,7 +21,7 @@ struct RestoreRecord {
   };
 
   std::string id;      // the same for all groups of one run
-  std::string source;  // identifies what the operator asked for (RestoreSource::fingerprint)
+  std::string source;  // identifies what the operator asked for (LazySource::fingerprint)
   std::uint64_t began_ms = 0;
   std::uint64_t shard = 0;    // 0 without shards
   std::uint64_t groups = 1;   // the number of groups in the run
@@ -39,9 +39,8 @@ struct RestoreRecord {
 // A node that waits for a cluster (`bootstrap no`), or has got one, as CLUSTER BOOTSTRAP STATUS describes it.
 class WaitingNode {
  public:
-  // Restored users replace the configured ones, so each connection tries the login of `endpoint`, that of
-  // --restored-user and --restored-pass, and none.
-  WaitingNode(const Endpoint& endpoint, const Arguments& arguments);
+  // Restored users replace the configured ones, so each connection tries the login of `endpoint`, `restored`, and none.
+  WaitingNode(const Endpoint& endpoint, const client::Login& restored);
   // Returns the node at another address, with the same logins.
   [[nodiscard]] WaitingNode at(client::ServerAddress address) const;
 

@@ -34,11 +34,11 @@ class ScratchDirectory {
 
 // The SOURCE of a restore over the network. A repeated command needs only its fingerprint, so archives are read on
 // demand.
-class RestoreSource {
+class LazySource {
  public:
   // Copies standard input, a pipe or a device into `scratch`.
-  [[nodiscard]] static Result<RestoreSource> open(tools::SourceOptions options, const ScratchDirectory& scratch,
-                                                  Console& console);
+  [[nodiscard]] static Result<LazySource> open(tools::SourceOptions options, const ScratchDirectory& scratch,
+                                               Console& console);
 
   // The same for the same backup, or for the same archives and target. It tells a repeated command from another one.
   [[nodiscard]] const std::string& fingerprint() const { return fingerprint_; }

@@ -1,4 +1,4 @@
-#include "server/admin/restore_source.h"
+#include "server/admin/lazy_source.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -64,9 +64,8 @@ ScratchDirectory::~ScratchDirectory() {
   std::fprintf(stderr, "Warning: cannot remove %s, which has a copy of the data\n", path_.c_str());
 }
 
-Result<RestoreSource> RestoreSource::open(tools::SourceOptions options, const ScratchDirectory& scratch,
-                                          Console& console) {
-  RestoreSource source;
+Result<LazySource> LazySource::open(tools::SourceOptions options, const ScratchDirectory& scratch, Console& console) {
+  LazySource source;
   source.files_ = with_read_progress(options.paths.front(), console.progress_bar("Reading"));
   std::string text = options.cluster;
   bool is_archive = true;
@@ -89,7 +88,7 @@ Result<RestoreSource> RestoreSource::open(tools::SourceOptions options, const Sc
   return source;
 }
 
-Result<tools::RestoreSource*> RestoreSource::read() {
+Result<tools::RestoreSource*> LazySource::read() {
   if (data_ != nullptr) return data_.get();
   Result<std::unique_ptr<tools::RestoreSource>> opened = tools::RestoreSource::open(*files_, options_);
   if (!opened) return opened.error();
