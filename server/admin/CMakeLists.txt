@@ -1,12 +1,9 @@
-# redraft-admin, the operator's tool.
+# The command line of redraft-admin: its parser and help, and a handler for each command.
 add_library(admin
-  backups.cc certificates.cc cluster.cc command.cc commands.cc comparison.cc configuration.cc console.cc
-  drill.cc endpoint.cc help.cc log_search.cc members.cc migration.cc read_progress.cc report.cc
-  newcomer.cc status.cc upgrade.cc)
-target_sources(admin PRIVATE rebalance.cc shard_check.cc shard_commands.cc shards.cc traffic.cc)
-target_sources(admin PRIVATE bootstrap.cc named_nodes.cc node_group.cc restore_cluster.cc lazy_source.cc)
-target_sources(admin PRIVATE full_group.cc recover.cc shard_restore.cc waiting_node.cc)
-target_link_libraries(admin PUBLIC tools http_answers version fmt::fmt PRIVATE OpenSSL::Crypto)
+  backups.cc bootstrap.cc certificates.cc command.cc commands.cc configuration.cc endpoint.cc full_group.cc help.cc
+  log_search.cc members.cc migration.cc named_nodes.cc rebalance.cc recover.cc report.cc restore_cluster.cc
+  shard_check.cc shard_commands.cc shard_restore.cc shards.cc status.cc upgrade.cc)
+target_link_libraries(admin PUBLIC admin_tools version PRIVATE OpenSSL::Crypto)
 
 add_executable(redraft-admin main.cc)
 target_link_libraries(redraft-admin PRIVATE admin CLI11::CLI11)

@@ -4,16 +4,16 @@
 
 #include <fmt/core.h>
 
-#include "server/admin/drill.h"
 #include "server/admin/endpoint.h"
 #include "server/admin/handlers.h"
-#include "server/admin/read_progress.h"
 #include "server/admin/recover.h"
 #include "server/admin/restore_cluster.h"
 #include "server/net/disk_threads.h"
 #include "server/net/exit_status.h"
 #include "server/tools/backup/backup_tool.h"
 #include "server/tools/offline_tools.h"
+#include "server/tools/read_progress.h"
+#include "server/tools/restore/drill.h"
 #include "server/tools/restore/restore_tool.h"
 #include "server/tools/transfer/exporter.h"
 #include "server/tools/transfer/importer.h"
@@ -149,7 +149,7 @@ Status restore_backup(const Arguments& arguments, Console& console) {
   }
   if (options.to.directory.empty()) return console.usage_error("--dir must not be empty");
   const Result<tools::OfflineRestore> result =
-      tools::restore(*with_read_progress(source->paths.front(), console.progress_bar("Restoring")), options);
+      tools::restore(*tools::with_read_progress(source->paths.front(), console.progress_bar("Restoring")), options);
   if (!result) return file_error({result.error().code, "Restore failed: " + result.error().message}, console);
   for (const std::string& warning : result->warnings) console.note("Warning: " + warning);
   for (const std::string& line : result->lines) console.print(line);
@@ -172,7 +172,7 @@ Status verify_backup(const Arguments& arguments, Console& console) {
   const Result<tools::SourceOptions> options = source_options(arguments, "PATH", console);
   if (!options) return options.error();
   const std::string& path = options->paths.front();
-  const std::unique_ptr<FileSystem> files = with_read_progress(path, console.progress_bar("Verifying"));
+  const std::unique_ptr<FileSystem> files = tools::with_read_progress(path, console.progress_bar("Verifying"));
   if (arguments.has("--restore") && files->exists(path + "/wal")) {
     return console.usage_error("--restore needs a backup or an archive, but this is a node's data directory");
   }
@@ -188,7 +188,7 @@ Status verify_backup(const Arguments& arguments, Console& console) {
     return Done{};
   }
   if (!arguments.has("--restore")) return Done{};
-  return source != nullptr ? run_drill(*source, console) : refusal("--restore needs a backup or an archive");
+  return source != nullptr ? tools::run_drill(*source, console) : refusal("--restore needs a backup or an archive");
 }
 
 Status recover_cluster(const Arguments& arguments, Console& console) {

@@ -32,7 +32,7 @@ Status add_known_nodes(NodeGroup& group, NodeAddresses& known) {
 // Returns the nodes of the running clusters among `groups`. One group of a cluster is enough to know them.
 Result<NodeAddresses> nodes_of_running_clusters(std::vector<NodeGroup>& groups, Console& console) {
   NodeAddresses known;
-  const Status asked = wait_with_notes(groups.front().patience(), console, [&](client::Wait&) -> Status {
+  const Status asked = tools::wait_with_notes(groups.front().patience(), console, [&](client::Wait&) -> Status {
     std::string error;
     bool answered = false;
     for (NodeGroup& group : groups) {
@@ -74,7 +74,7 @@ std::string reason_to_keep_waiting(const NodeGroup& group, const std::vector<Nod
 }
 
 Status wait_until_shard_has_joined(NodeGroup& group, Console& console) {
-  return wait_with_notes(group.patience(), console, [&](client::Wait&) -> Status {
+  return tools::wait_with_notes(group.patience(), console, [&](client::Wait&) -> Status {
     const Result<Cluster> cluster = group.open();
     if (!cluster) return cluster.error();
     if (cluster->view().text("raft_shard_state") != "joining") return Done{};

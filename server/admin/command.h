@@ -8,9 +8,11 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/admin/console.h"
+#include "server/tools/console.h"
 
 namespace redraft::admin {
+
+using tools::Console, tools::refusal;
 
 // An option or a positional argument.
 struct Parameter {

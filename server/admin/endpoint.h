@@ -4,13 +4,11 @@
 
 #include "base/result.h"
 #include "server/admin/command.h"
-#include "server/client/client.h"
+#include "server/tools/cluster/cluster.h"
 
 namespace redraft::admin {
 
-using client::Client;
-using client::Endpoint;
-using client::Request;
+using client::Client, client::Endpoint, client::Request, tools::Cluster, tools::Node;
 
 // Fails if the URL or the port in the common options is malformed.
 [[nodiscard]] Status check_endpoint_syntax(const Arguments& arguments);

@@ -57,7 +57,7 @@ std::pair<std::size_t, double> work_done(const Cluster& cluster) {
 Status wait_until_full(NodeGroup& group, Console& console, Logins logins) {
   std::pair<std::size_t, double> work;
   steady_clock::time_point next_invitation;
-  return wait_with_notes(group.patience(), console, [&](client::Wait& wait) -> Status {
+  return tools::wait_with_notes(group.patience(), console, [&](client::Wait& wait) -> Status {
     const Result<Cluster> cluster = group.open();
     if (client::failed_with(cluster, ErrorCode::kDenied) && logins == Logins::kMayChange) {
       return client::not_yet(cluster.error().message);
@@ -79,7 +79,7 @@ Status wait_until_full(NodeGroup& group, Console& console, Logins logins) {
 Status wait_until_healthy(NodeGroup& group, std::size_t shards, Console& console) {
   const std::chrono::seconds timeout = group.founder().endpoint().change_timeout;
   std::vector<Shard> found;
-  Status healthy = wait_with_notes(
+  Status healthy = tools::wait_with_notes(
       shards == 0 ? std::min(timeout, kHealthPatience) : timeout, console, [&](client::Wait&) -> Status {
         const Status asked = group.founder().refresh();
         Result<std::vector<Shard>> opened = asked ? open_shards(group.founder().endpoint()) : asked.error();

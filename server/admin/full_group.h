@@ -2,9 +2,12 @@
 
 #include <cstddef>
 
-#include "server/admin/node_group.h"
+#include "server/admin/endpoint.h"
+#include "server/tools/cluster/node_group.h"
 
 namespace redraft::admin {
+
+using tools::NodeGroup, tools::RestoreRecord, tools::WaitingNode;
 
 // A copy of a shard has the users of its backup until it is reattached, and then those of the cluster.
 enum class Logins : std::uint8_t { kFinal, kMayChange };

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "server/admin/handlers.h"
-#include "server/admin/newcomer.h"
 #include "server/admin/shards.h"
 #include "server/client/wait.h"
 #include "server/commands/feature_level.h"
+#include "server/tools/cluster/newcomer.h"
 
 namespace redraft::admin {
 namespace {
@@ -139,7 +139,7 @@ Status move_leadership_from(Cluster& cluster, const NodeIds& ids, Console& conso
 Status print_members(Cluster& cluster, Console& console) {
   const Result<http::Info> info = cluster.info();
   if (!info) return info.error();
-  Table table{{"ID", "ADDRESS", "ROLE", "VOTES"}};
+  tools::Table table{{"ID", "ADDRESS", "ROLE", "VOTES"}};
   Json& json = console.json();
   json.name("leader").number(static_cast<std::uint64_t>(info->number("raft_leader_id"))).name("members").begin_array();
   for (const http::Member& member : http::members_of(*info)) {
@@ -149,7 +149,7 @@ Status print_members(Cluster& cluster, Console& console) {
     json.name("voter").boolean(member.votes).end_object();
   }
   json.end_array();
-  console.print(format_table(table));
+  console.print(tools::format_table(table));
   if (info->number("raft_leader_id") == 0) console.note("Warning: no leader is known, so this list may be outdated");
   return Done{};
 }
@@ -252,7 +252,8 @@ bool knows_draining(const Node& node) {
 
 // Sets or removes the mark that keeps later commands from counting on the node.
 Status mark_drained(Cluster& cluster, const Node& node, bool drained) {
-  if (!knows_draining(node)) return set_on(node, kDrainMarkDirective, drained ? drain_mark(node.info) : "{title}");
+  if (!knows_draining(node))
+    return set_on(node, tools::kDrainMarkDirective, drained ? tools::drain_mark(node.info) : "{title}");
   Request request{"CLUSTER", "DRAIN", node.member.id};
   if (!drained) request.emplace_back("ABORT");
   // A node that this program cannot reach is told by the leader.
@@ -288,7 +289,7 @@ Status confirm_drain(Cluster& cluster, const std::string& id, Console& console) 
 }
 
 // The node may advertise another address than the one at which it was reached, and other nodes may join meanwhile.
-bool has_joined(std::vector<http::Member> members, const NodeIds& known, const Newcomer& newcomer) {
+bool has_joined(std::vector<http::Member> members, const NodeIds& known, const tools::Newcomer& newcomer) {
   const auto is_named = [&](const http::Member& member) {
     return member.address == newcomer.address.text() ||
            (member.address.starts_with(newcomer.address.host + ":") && member.peer_port == newcomer.peer_port);
@@ -324,7 +325,7 @@ Status list_members(const Arguments& arguments, Console& console) {
 }
 
 Status add_member(const Arguments& arguments, Console& console) {
-  Result<Newcomer> newcomer = Newcomer::parse(arguments.text("ADDRESS"));
+  Result<tools::Newcomer> newcomer = tools::Newcomer::parse(arguments.text("ADDRESS"));
   if (!newcomer) return console.usage_error(newcomer.error().message);
   const std::string address = newcomer->address.text();
   Result<Cluster> cluster = open_with_leader(arguments);

@@ -5,12 +5,12 @@
 #include <map>
 #include <utility>
 
-#include "server/admin/cluster.h"
-#include "server/admin/comparison.h"
+#include "server/admin/endpoint.h"
 #include "server/admin/handlers.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
 #include "server/replica/settings/settings_table.h"
+#include "server/tools/transfer/comparison.h"
 
 namespace redraft::admin {
 namespace {
@@ -178,7 +178,7 @@ class Migration {
     const Result<resp::Reply> ours = theirs ? cluster_.call({"CONFIG", "GET", "*"}) : theirs;
     if (!ours) return with_context("Cannot compare the settings", ours.error());
     std::map<std::string, std::string> present = settings_in(*ours);
-    Table table{{"SETTING", "REDIS", "CLUSTER"}};
+    tools::Table table{{"SETTING", "REDIS", "CLUSTER"}};
     Json& json = console_.json().name("different_settings").begin_array();
     for (const auto& [name, value] : settings_in(*theirs)) {
       const replica::Directive* const directive = replica::find_directive(name);
@@ -193,7 +193,7 @@ class Migration {
     console_.note(
         "Warning: these settings differ, and are not copied. The application can notice each of them. To "
         "keep a value, put it into the configuration of all nodes:\n" +
-        format_table(table));
+        tools::format_table(table));
     return Done{};
   }
 
@@ -293,7 +293,7 @@ class Migration {
     Result<Client> leader = ready ? Client::open(cluster_.endpoint()) : ready.error();
     if (!leader) return leader.error();
 
-    Comparison comparison(*redis_, *leader, [this] { return catch_up(); });
+    tools::Comparison comparison(*redis_, *leader, [this] { return catch_up(); });
     if (Status same = comparison.run(keys_max); !same) return with_context("the comparison failed", same.error());
     console_.print(fmt::format("Both have {} keys, and the {} that were compared are equal.", comparison.total_keys(),
                                comparison.compared_keys()));

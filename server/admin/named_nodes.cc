@@ -8,7 +8,6 @@
 #include <tuple>
 #include <utility>
 
-#include "server/admin/full_group.h"
 #include "server/http/units.h"
 
 namespace redraft::admin {
@@ -103,7 +102,7 @@ Result<NamedNodes> NamedNodes::ask(const Arguments& arguments, Console& console)
     Nodes& nodes = named.lists_.emplace_back();
     for (const client::ServerAddress& address : addresses) {
       WaitingNode node = WaitingNode(*common, restored_login(arguments, common->login)).at(address);
-      const Status asked = wait_with_notes(common->change_timeout, console, [&](client::Wait&) {
+      const Status asked = tools::wait_with_notes(common->change_timeout, console, [&](client::Wait&) {
         const Status answered = node.refresh();
         const bool restarts = answered && node.status().text("state") == "restarting";
         return restarts ? client::not_yet(address.text() + " is restarting") : answered;
@@ -127,7 +126,8 @@ Result<NamedNodes::Sizes> NamedNodes::sizes_of_begun_restore() const {
     const auto stranger = std::ranges::find_if(
         all_, [](const WaitingNode& node) { return node.is_member() && !has_initial_cluster(node); });
     if (stranger == all_.end()) return Sizes();
-    return refusal("Nothing was changed. " + does_not_wait(stranger->endpoint().address.text(), "it has one").message);
+    return refusal("Nothing was changed. " +
+                   tools::does_not_wait(stranger->endpoint().address.text(), "it has one").message);
   }
   std::map<std::uint64_t, std::size_t> by_shard;
   for (const WaitingNode& node : all_) {
@@ -198,14 +198,15 @@ Result<NodeGroup> NamedNodes::group_of(Nodes nodes, std::size_t size, Console& c
   std::ranges::stable_sort(nodes, {}, founder_rank);
   if (!is_shared || !(is_all || is_sample)) return NodeGroup::of_named(std::move(nodes));
   std::optional<NodeGroup> group;
-  const Status found = wait_with_notes(nodes.front().endpoint().change_timeout, console, [&](client::Wait&) -> Status {
-    const Result<WaitingNode> founder = find_initial_founder(nodes.front());
-    if (!founder) return founder.error();
-    const bool has_cluster =
-        std::ranges::any_of(nodes, [](const WaitingNode& node) { return node.is_member() || node.is_joining(); });
-    group = NodeGroup::of_initial_cluster(*founder, has_cluster);
-    return Done{};
-  });
+  const Status found =
+      tools::wait_with_notes(nodes.front().endpoint().change_timeout, console, [&](client::Wait&) -> Status {
+        const Result<WaitingNode> founder = find_initial_founder(nodes.front());
+        if (!founder) return founder.error();
+        const bool has_cluster =
+            std::ranges::any_of(nodes, [](const WaitingNode& node) { return node.is_member() || node.is_joining(); });
+        group = NodeGroup::of_initial_cluster(*founder, has_cluster);
+        return Done{};
+      });
   if (!found) return found.error();
   return std::move(*group);
 }

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "server/admin/node_group.h"
+#include "server/admin/full_group.h"
 
 namespace redraft::admin {
 

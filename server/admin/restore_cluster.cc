@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "base/format_utc.h"
 #include "server/admin/full_group.h"
-#include "server/admin/lazy_source.h"
 #include "server/admin/named_nodes.h"
 #include "server/http/units.h"
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
+#include "server/tools/restore/lazy_source.h"
 
 // All groups receive and verify their data before the first one installs it. An interrupted run has therefore either
 // changed nothing, or can be completed without reading the source again, which could give another instant.
@@ -36,7 +36,7 @@ Error source_error(const Error& error, Console& console) {
   return {error.code, "Restore failed, and nothing was changed: " + error.message};
 }
 
-Result<NamedNodes::Sizes> sizes_in_source(LazySource& source, Console& console) {
+Result<NamedNodes::Sizes> sizes_in_source(tools::LazySource& source, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
   if (!plan) return source_error(plan.error(), console);
@@ -45,7 +45,7 @@ Result<NamedNodes::Sizes> sizes_in_source(LazySource& source, Console& console) 
   return sizes;
 }
 
-Result<std::vector<PreparedShard>> prepare_shards(LazySource& source, const std::vector<NodeGroup>& groups,
+Result<std::vector<PreparedShard>> prepare_shards(tools::LazySource& source, const std::vector<NodeGroup>& groups,
                                                   const std::string& scratch, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
@@ -75,7 +75,7 @@ Result<std::vector<PreparedShard>> prepare_shards(LazySource& source, const std:
 // Prints which group gets what, and returns the restored time.
 std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std::vector<RestoreRecord>& records,
                                  Console& console) {
-  Table table{{"SHARD", "NODES", "INDEX", "LAST ENTRY"}};
+  tools::Table table{{"SHARD", "NODES", "INDEX", "LAST ENTRY"}};
   std::uint64_t time_ms = 0;
   Json& json = console.json();
   json.name("groups").begin_array();
@@ -88,7 +88,7 @@ std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std
     time_ms = std::max(time_ms, record.time_ms);
   }
   json.end_array().name("time_ms").number(time_ms);
-  console.print(format_table(table));
+  console.print(tools::format_table(table));
   console.print(
       fmt::format("\nThe cluster gets the state of {}. All later writes of the old cluster are lost, and so are its "
                   "later changes of users, passwords and cluster settings.\n",
@@ -97,7 +97,7 @@ std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std
 }
 
 // Reads the source, asks the operator, and sends each group its data.
-Status begin_restore(LazySource& source, std::vector<NodeGroup>& groups, const ScratchDirectory& scratch,
+Status begin_restore(tools::LazySource& source, std::vector<NodeGroup>& groups, const tools::ScratchDirectory& scratch,
                      Console& console) {
   const Result<std::vector<PreparedShard>> prepared = prepare_shards(source, groups, scratch.path(), console);
   if (!prepared) return prepared.error();
@@ -195,14 +195,14 @@ Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& o
   for (const std::string_view offline : {"--dir", "--shard", "--node-id"}) {
     if (arguments.has(offline)) return console.usage_error(fmt::format("--nodes and {} exclude each other", offline));
   }
-  const Result<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::create();
+  const Result<std::unique_ptr<tools::ScratchDirectory>> scratch = tools::ScratchDirectory::create();
   if (!scratch) return scratch.error();
   const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
   if (!named) return named.error();
   Result<NamedNodes::Sizes> sizes = named->sizes_of_begun_restore();
   if (!sizes) return sizes.error();
   if (Status possible = console.check_can_confirm(); !possible && arguments.text("SOURCE") == "-") return possible;
-  Result<LazySource> source = LazySource::open(options, **scratch, console);
+  Result<tools::LazySource> source = tools::LazySource::open(options, **scratch, console);
   if (!source) return source_error(source.error(), console);
   if (!named->any_has_data()) sizes = sizes_in_source(*source, console);
   Result<std::vector<NodeGroup>> groups = sizes ? named->groups(*sizes, console) : sizes.error();

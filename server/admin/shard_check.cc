@@ -8,10 +8,10 @@
 #include "base/plain_text.h"
 #include "server/admin/handlers.h"
 #include "server/admin/shards.h"
-#include "server/admin/traffic.h"
 #include "server/client/wait.h"
 #include "server/commands/feature_level.h"
 #include "server/http/units.h"
+#include "server/tools/cluster/traffic.h"
 
 namespace redraft::admin {
 namespace {
@@ -21,10 +21,10 @@ using CheckClock = std::chrono::steady_clock;
 struct ShardingCheck {
   std::uint64_t commands = 0;
   std::uint64_t cross_slot_commands = 0;
-  std::map<std::string, ShardingObstacle> obstacles;  // by `what`
+  std::map<std::string, tools::ShardingObstacle> obstacles;  // by `what`
   std::vector<std::string> unchecked_nodes;           // they have no traffic of their own, but have settings
 
-  void add(const ShardingObstacle& obstacle) {
+  void add(const tools::ShardingObstacle& obstacle) {
     const auto [known, is_new] = obstacles.try_emplace(obstacle.what, obstacle);
     if (!is_new) known->second.count += obstacle.count;
   }
@@ -32,8 +32,8 @@ struct ShardingCheck {
 
 // Reads MONITOR until the deadline or an interruption. The reply to CLIENT ID marks the end of the lines so far, and
 // shows that an idle connection still works.
-Result<TrafficAnalysis> watch_traffic(Client client, CheckClock::time_point deadline) {
-  TrafficAnalysis analysis;
+Result<tools::TrafficAnalysis> watch_traffic(Client client, CheckClock::time_point deadline) {
+  tools::TrafficAnalysis analysis;
   for (bool is_last = false; !is_last;) {
     is_last = !client::pause_briefly() || CheckClock::now() >= deadline;
     Result<resp::Reply> line = client.call({"CLIENT", "ID"});
@@ -70,7 +70,7 @@ void check_shard_state(const Cluster& cluster, ShardingCheck& check) {
 }
 
 // Reports the sampled keys whose values are too large to be fetched by another shard.
-Status check_value_sizes(const Cluster& cluster, const std::set<TrafficAnalysis::DatabaseKey>& keys,
+Status check_value_sizes(const Cluster& cluster, const std::set<tools::TrafficAnalysis::DatabaseKey>& keys,
                          ShardingCheck& check) {
   constexpr std::size_t kKeysPerPipeline = 100;
   Result<Client> client = Client::open(cluster.endpoint());
@@ -98,9 +98,9 @@ Status check_value_sizes(const Cluster& cluster, const std::set<TrafficAnalysis:
 }
 
 // Watches all nodes, because followers serve reads too.
-Result<std::vector<std::future<Result<TrafficAnalysis>>>> start_watching(const std::vector<Shard>& shards,
-                                                                         std::chrono::seconds duration,
-                                                                         ShardingCheck& check) {
+Result<std::vector<std::future<Result<tools::TrafficAnalysis>>>> start_watching(const std::vector<Shard>& shards,
+                                                                                std::chrono::seconds duration,
+                                                                                ShardingCheck& check) {
   std::vector<Client> monitors;
   for (const Shard& shard : shards) {
     if (!shard.has_leader() || !shard.cluster->leader()->answered()) {
@@ -124,7 +124,7 @@ Result<std::vector<std::future<Result<TrafficAnalysis>>>> start_watching(const s
       monitors.push_back(std::move(*client));
     }
   }
-  std::vector<std::future<Result<TrafficAnalysis>>> watching;
+  std::vector<std::future<Result<tools::TrafficAnalysis>>> watching;
   watching.reserve(monitors.size());
   for (Client& client : monitors) {
     watching.push_back(std::async(std::launch::async, watch_traffic, std::move(client), CheckClock::now() + duration));
@@ -171,9 +171,9 @@ Status check_sharding(const Arguments& arguments, Console& console) {
   if (!watching) return watching.error();
   console.note(
       fmt::format("Watching the commands of all nodes for {} s. Press Ctrl-C to finish earlier", duration.count()));
-  std::set<TrafficAnalysis::DatabaseKey> fetched_keys;
+  std::set<tools::TrafficAnalysis::DatabaseKey> fetched_keys;
   for (auto& node : *watching) {
-    Result<TrafficAnalysis> analysis = node.get();
+    Result<tools::TrafficAnalysis> analysis = node.get();
     if (!analysis) return refusal("The check has lost a node's MONITOR output: " + analysis.error().message);
     check.commands += analysis->commands;
     check.cross_slot_commands += analysis->cross_slot_commands;

@@ -8,9 +8,9 @@
 
 #include "resp/number.h"
 #include "server/admin/handlers.h"
-#include "server/admin/newcomer.h"
 #include "server/admin/rebalance.h"
 #include "server/admin/shards.h"
+#include "server/tools/cluster/newcomer.h"
 
 namespace redraft::admin {
 namespace {
@@ -61,7 +61,8 @@ Result<Weights> parse_weights(const std::string& text) {
 
 // Returns the node's id in CLUSTER NODES. Fails unless its group is already a shard of this cluster or has no slots:
 // CLUSTER MEET could otherwise make this cluster join the other one, and replace its users and settings.
-Result<std::string> check_new_shard(Newcomer& newcomer, const Endpoint& cluster, const std::vector<Shard>& shards) {
+Result<std::string> check_new_shard(tools::Newcomer& newcomer, const Endpoint& cluster,
+                                    const std::vector<Shard>& shards) {
   Result<Client> client = newcomer.connect(cluster);
   const Status asked = client ? newcomer.ask_peer_port(*client) : client.error();
   const auto replies =
@@ -105,7 +106,7 @@ Status list_shards(const Arguments& arguments, Console& console) {
 
 Status add_shard(const Arguments& arguments, Console& console) {
   const std::string text = arguments.text("ADDRESS");
-  Result<Newcomer> newcomer = Newcomer::parse(text);
+  Result<tools::Newcomer> newcomer = tools::Newcomer::parse(text);
   if (!newcomer) return console.usage_error(newcomer.error().message);
   Result<std::vector<Shard>> shards = open_shards(arguments);
   const Result<Cluster*> contact = shards ? choose_contact(*shards) : shards.error();

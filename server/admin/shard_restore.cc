@@ -11,7 +11,6 @@
 #include "server/admin/backups.h"
 #include "server/admin/full_group.h"
 #include "server/admin/handlers.h"
-#include "server/admin/lazy_source.h"
 #include "server/admin/named_nodes.h"
 #include "server/admin/shards.h"
 #include "server/commands/feature_level.h"
@@ -19,6 +18,7 @@
 #include "server/net/exit_status.h"
 #include "server/replica/state/shards/map_records.h"
 #include "server/tools/directory_owner.h"
+#include "server/tools/restore/lazy_source.h"
 
 namespace redraft::admin {
 namespace {
@@ -144,8 +144,8 @@ Error unreadable_source(const Error& error, Console& console) {
 }
 
 // Prints the plan and asks. Then creates the data directory of a copy that reattaches itself.
-Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, LazySource& input, tools::RestoreDestination to,
-                                         const std::string& target, Console& console) {
+Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, tools::LazySource& input,
+                                         tools::RestoreDestination to, const std::string& target, Console& console) {
   if (cluster.listed() != nullptr && cluster.listed()->has_leader()) {
     return refusal(fmt::format("Nothing was changed. Shard {} has a leader, so it is not lost", cluster.lost));
   }
@@ -168,7 +168,7 @@ Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, LazySource& i
   return summary->point;
 }
 
-Status restore_into_directory(RemainingShards& cluster, LazySource& source, const Arguments& arguments,
+Status restore_into_directory(RemainingShards& cluster, tools::LazySource& source, const Arguments& arguments,
                               Console& console) {
   const tools::RestoreDestination to{arguments.text("--dir"), raft::NodeId{arguments.number("--node-id", 1)}};
   if (to.directory.empty() || to.node.value == 0)
@@ -184,8 +184,8 @@ Status restore_into_directory(RemainingShards& cluster, LazySource& source, cons
   return Done{};
 }
 
-Status send_copy(RemainingShards& cluster, LazySource& source, NodeGroup& group, const ScratchDirectory& scratch,
-                 const std::string& fingerprint, Console& console) {
+Status send_copy(RemainingShards& cluster, tools::LazySource& source, NodeGroup& group,
+                 const tools::ScratchDirectory& scratch, const std::string& fingerprint, Console& console) {
   if (const Status waits = group.check_is_waiting(console); !waits) {
     return refusal("Nothing was changed. " + waits.error().message);
   }
@@ -201,8 +201,8 @@ Status send_copy(RemainingShards& cluster, LazySource& source, NodeGroup& group,
               : refusal(sent.error().message + ". The nodes still wait. Run the command again");
 }
 
-Status restore_onto_nodes(RemainingShards& cluster, LazySource& source, const Arguments& arguments,
-                          const ScratchDirectory& scratch, Console& console) {
+Status restore_onto_nodes(RemainingShards& cluster, tools::LazySource& source, const Arguments& arguments,
+                          const tools::ScratchDirectory& scratch, Console& console) {
   const Result<NamedNodes> named = NamedNodes::ask(arguments, console);
   Result<NamedNodes::Sizes> sizes = named ? named->sizes_of_begun_restore() : named.error();
   if (!sizes) return sizes.error();
@@ -239,9 +239,9 @@ Status restore_shard(const Arguments& arguments, Console& console) {
   const Result<tools::SourceOptions> options = source_options(arguments, "SOURCE", console);
   if (!options) return options.error();
   if (Status possible = console.check_can_confirm(); !possible && options->paths.front() == "-") return possible;
-  const Result<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::create();
+  const Result<std::unique_ptr<tools::ScratchDirectory>> scratch = tools::ScratchDirectory::create();
   if (!scratch) return scratch.error();
-  Result<LazySource> source = LazySource::open(*options, **scratch, console);
+  Result<tools::LazySource> source = tools::LazySource::open(*options, **scratch, console);
   if (!source) return unreadable_source(source.error(), console);
   Result<std::vector<Shard>> shards = open_shards(arguments);
   if (!shards) return shards.error();

@@ -154,7 +154,7 @@ std::vector<http::Shard> summaries_of(const std::vector<Shard>& shards) {
 }
 
 std::string shard_table(const std::vector<Shard>& shards) {
-  Table table{{"SHARD", "LEADER", "NODES UP", "SLOTS", "KEYS", "DATA", "MOVING", "LOCKS"}};
+  tools::Table table{{"SHARD", "LEADER", "NODES UP", "SLOTS", "KEYS", "DATA", "MOVING", "LOCKS"}};
   for (const http::Shard& shard : summaries_of(shards)) {
     std::string moves;
     for (const http::Shard::Move& move : shard.moves) {
@@ -168,7 +168,7 @@ std::string shard_table(const std::vector<Shard>& shards) {
          fmt::format("{:.0f}{}", shard.locks,
                      shard.oldest_lock_s < 1 ? "" : ", oldest " + http::duration_text(shard.oldest_lock_s))});
   }
-  return format_table(table);
+  return tools::format_table(table);
 }
 
 void add_shards_json(const std::vector<Shard>& shards, Json& json) {

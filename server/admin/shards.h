@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "server/admin/cluster.h"
+#include "server/admin/endpoint.h"
 #include "server/http/shards.h"
 #include "server/store/slot_set.h"
 

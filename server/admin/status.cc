@@ -317,7 +317,7 @@ Health Health::of(const std::vector<Shard>& shards) {
 
 std::string status_text(const std::vector<Shard>& shards, const Health& health) {
   const bool sharded = is_sharded(shards);
-  Table table{
+  tools::Table table{
       {"ID", "ADDRESS", "ROLE", "VERSION", "ZONE", "LAG", "MEMORY", "DISK", "LAST SNAPSHOT", "ARCHIVE", "CERTIFICATE"}};
   if (sharded) table.front().insert(table.front().begin(), "SHARD");
   for (const Shard& shard : shards) {
@@ -327,7 +327,7 @@ std::string status_text(const std::vector<Shard>& shards, const Health& health) 
     }
   }
   std::string text = fmt::format("{}{}\n\nThe cluster is {}.", sharded ? shard_table(shards) + "\n\n" : "",
-                                 format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
+                                 tools::format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
   if (health.state != Health::State::kUnavailable) text += "\n" + spare_text(health);
   for (const http::Problem& problem : health.problems) {
     text += fmt::format("\n\n{}: {}\n  {}", problem.severity_name(), problem.what, problem.advice);

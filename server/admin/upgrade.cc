@@ -81,7 +81,7 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
   const Status known = shards ? check_knows_cluster(*shards) : shards.error();
   const Result<UpgradeState> state = known ? UpgradeState::of(*shards) : known.error();
   if (!state) return state.error();
-  Table table{{"ID", "ADDRESS", "VERSION", "COMMIT", "LEVEL", "HELD AT", "OLD"}};
+  tools::Table table{{"ID", "ADDRESS", "VERSION", "COMMIT", "LEVEL", "HELD AT", "OLD"}};
   if (is_sharded(*shards)) table.front().insert(table.front().begin(), "SHARD");
   Json& json = console.json();
   json.name("cluster_level").number(state->cluster_level).name("nodes").begin_array();
@@ -108,7 +108,7 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
       is_uniform && version_numbers(state->newest_version) >= version_numbers(std::string(replica::kRedraftVersion));
   json.end_array().name("complete").boolean(is_complete);
   console.print(fmt::format(
-      "{}\n\nThe cluster is at feature level {}. {}", format_table(table), state->cluster_level,
+      "{}\n\nThe cluster is at feature level {}. {}", tools::format_table(table), state->cluster_level,
       is_complete  ? "The upgrade is complete."
       : is_uniform ? fmt::format("All nodes run {}, and none has been upgraded to {}, the release of this tool.",
                                  state->newest_version, replica::kRedraftVersion)

@@ -9,3 +9,12 @@ target_sources(tools PRIVATE
   restore/lineage.cc restore/new_group.cc restore/settlement.cc restore/shard_replay.cc restore/snapshot_head.cc
   restore/source.cc)
 target_link_libraries(tools PUBLIC net redis_link snapshot PRIVATE fmt::fmt)
+
+# Only redraft-admin uses these. They wait for servers and disks, so optimizing them would only make the build slower.
+add_library(admin_tools
+  console.cc read_progress.cc
+  cluster/cluster.cc cluster/newcomer.cc cluster/traffic.cc cluster/node_group.cc cluster/waiting_node.cc
+  restore/drill.cc restore/lazy_source.cc
+  transfer/comparison.cc)
+target_link_libraries(admin_tools PUBLIC tools http_answers fmt::fmt)
+target_compile_options(admin_tools PRIVATE -O0)

@@ -13,7 +13,7 @@ namespace redraft::commands {
 struct Command;
 }
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // Something that works today and would not work with several shards.
 struct ShardingObstacle {
@@ -65,4 +65,4 @@ class TrafficAnalysis {
   std::map<std::string, Transaction> transactions_;  // by client
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -13,7 +13,7 @@
 #include "server/client/wait.h"
 #include "server/tools/progress.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // The exit status for a wrong command line (EX_USAGE). No command uses it for anything else.
 inline constexpr int kUsageStatus = 64;
@@ -42,7 +42,7 @@ class Console {
 
   void note(std::string_view line);
   // Returns a function that draws a progress bar if standard error is a terminal.
-  [[nodiscard]] tools::Progress progress_bar(std::string label);
+  [[nodiscard]] Progress progress_bar(std::string label);
   // Fails if `confirm` would fail without asking.
   [[nodiscard]] Status check_can_confirm() const;
   // Describes a destructive step, and fails unless the operator agrees to it.
@@ -70,4 +70,4 @@ class Console {
 [[nodiscard]] Status wait_with_notes(std::chrono::seconds timeout, Console& console,
                                      const std::function<Status(client::Wait&)>& attempt);
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/traffic.h"
+#include "server/tools/cluster/traffic.h"
 
 #include <fmt/core.h>
 
@@ -13,7 +13,7 @@
 #include "server/scripting/sha1.h"
 #include "server/store/slot.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 using commands::CommandId;
@@ -176,4 +176,4 @@ void TrafficAnalysis::add_obstacle(std::string what, std::string_view advice, st
   ++known->second.count;
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -4,16 +4,16 @@
 #include <functional>
 #include <string>
 
-#include "server/admin/endpoint.h"
+#include "server/client/client.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // Compares a fenced Redis with the cluster that replicates it. The Redis accepts no writes, but its keys and hash
 // fields still expire.
 class Comparison {
  public:
   // `catch_up` returns once the cluster has applied everything that the Redis had done before the call.
-  Comparison(Client& source, Client& copy, std::function<Status()> catch_up)
+  Comparison(client::Client& source, client::Client& copy, std::function<Status()> catch_up)
       : source_(source), copy_(copy), catch_up_(std::move(catch_up)) {}
 
   // Compares the function libraries, and for each database the number of keys and up to `keys_max` keys, or all if it
@@ -31,11 +31,11 @@ class Comparison {
   // Returns those of `keys` that differ.
   [[nodiscard]] Result<std::vector<std::string>> find_differences(const std::vector<std::string>& keys);
 
-  Client& source_;
-  Client& copy_;
+  client::Client& source_;
+  client::Client& copy_;
   std::function<Status()> catch_up_;
   std::uint64_t total_keys_ = 0;
   std::uint64_t compared_keys_ = 0;
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/console.h"
+#include "server/tools/console.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
@@ -7,7 +7,7 @@
 #include <iostream>
 #include <utility>
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 void write_to(std::FILE* file, std::string_view text) {
@@ -52,7 +52,7 @@ void Console::note(std::string_view line) {
   write_to(stderr, fmt::format("{}\n", line));
 }
 
-tools::Progress Console::progress_bar(std::string label) {
+Progress Console::progress_bar(std::string label) {
   if (isatty(STDERR_FILENO) == 0) return [](std::uint64_t, std::uint64_t) {};
   return [this, label = std::move(label)](std::uint64_t done, std::uint64_t total) { draw_bar(label, done, total); };
 }
@@ -129,4 +129,4 @@ Status wait_with_notes(std::chrono::seconds timeout, Console& console,
   return refusal(fmt::format("Timed out after {} s. {}", timeout.count(), done.error().message));
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/read_progress.h"
+#include "server/tools/read_progress.h"
 
 #include <filesystem>
 #include <functional>
@@ -7,7 +7,7 @@
 
 #include "server/client/wait.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 // Files that cannot be examined count as empty. Reading them reports the error.
@@ -49,7 +49,7 @@ class CountedFile final : public File {
 
 class CountingFileSystem final : public FileSystem {
  public:
-  CountingFileSystem(std::uint64_t total, tools::Progress progress) : total_(total), progress_(std::move(progress)) {}
+  CountingFileSystem(std::uint64_t total, Progress progress) : total_(total), progress_(std::move(progress)) {}
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override {
     Result<std::unique_ptr<File>> file = files_->open(path, mode);
@@ -69,14 +69,14 @@ class CountingFileSystem final : public FileSystem {
  private:
   const std::unique_ptr<FileSystem> files_ = posix_file_system();
   const std::uint64_t total_;
-  const tools::Progress progress_;
+  const Progress progress_;
   std::uint64_t read_ = 0;
 };
 
 }  // namespace
 
-std::unique_ptr<FileSystem> with_read_progress(const std::string& source, tools::Progress progress) {
+std::unique_ptr<FileSystem> with_read_progress(const std::string& source, Progress progress) {
   return std::make_unique<CountingFileSystem>(total_size(source), std::move(progress));
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

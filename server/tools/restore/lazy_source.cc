@@ -1,4 +1,4 @@
-#include "server/admin/lazy_source.h"
+#include "server/tools/restore/lazy_source.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -15,9 +15,9 @@
 #include <utility>
 
 #include "base/crc32c.h"
-#include "server/admin/read_progress.h"
+#include "server/tools/read_progress.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 [[noreturn]] void remove_when_parent_ends(int lifeline, const std::string& path) {
@@ -64,14 +64,14 @@ ScratchDirectory::~ScratchDirectory() {
   std::fprintf(stderr, "Warning: cannot remove %s, which has a copy of the data\n", path_.c_str());
 }
 
-Result<LazySource> LazySource::open(tools::SourceOptions options, const ScratchDirectory& scratch, Console& console) {
+Result<LazySource> LazySource::open(SourceOptions options, const ScratchDirectory& scratch, Console& console) {
   LazySource source;
   source.files_ = with_read_progress(options.paths.front(), console.progress_bar("Reading"));
   std::string text = options.cluster;
   bool is_archive = true;
   for (const std::string& path : options.paths) {
     std::error_code unknown;
-    is_archive = is_archive && tools::is_archive_directory(*source.files_, path);
+    is_archive = is_archive && is_archive_directory(*source.files_, path);
     text += " " + std::filesystem::canonical(path, unknown).string();
   }
   const replica::RestoreTarget target = options.target;
@@ -79,7 +79,7 @@ Result<LazySource> LazySource::open(tools::SourceOptions options, const ScratchD
   options.scratch = scratch.path();
   source.options_ = std::move(options);
   if (!is_archive) {
-    const Result<tools::RestoreSource*> backup = source.read();
+    const Result<RestoreSource*> backup = source.read();
     if (!backup) return backup.error();
     text = (*backup)->identity();
   }
@@ -88,12 +88,12 @@ Result<LazySource> LazySource::open(tools::SourceOptions options, const ScratchD
   return source;
 }
 
-Result<tools::RestoreSource*> LazySource::read() {
+Result<RestoreSource*> LazySource::read() {
   if (data_ != nullptr) return data_.get();
-  Result<std::unique_ptr<tools::RestoreSource>> opened = tools::RestoreSource::open(*files_, options_);
+  Result<std::unique_ptr<RestoreSource>> opened = RestoreSource::open(*files_, options_);
   if (!opened) return opened.error();
   data_ = std::move(*opened);
   return data_.get();
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/comparison.h"
+#include "server/tools/transfer/comparison.h"
 
 #include <fmt/core.h>
 
@@ -8,8 +8,9 @@
 #include "base/plain_text.h"
 #include "resp/number.h"
 #include "server/client/wait.h"
+#include "server/tools/console.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 using Replies = std::vector<resp::Reply>;
@@ -20,15 +21,15 @@ double keys_in(const http::Info& keyspace, const std::string& db) {
 }
 
 // Hashes and sets have no order, so the source chooses which of their elements are compared.
-Request sampling_request(const std::string& key, std::string_view type) {
+client::Request sampling_request(const std::string& key, std::string_view type) {
   if (type == "hash" || type == "set") return {type == "hash" ? "HSCAN" : "SSCAN", key, "0", "COUNT", "32"};
   return {"EXISTS", key};
 }
 
 // Returns reads whose replies are equal on both servers if the key is. `sample` is the reply to `sampling_request`.
-std::vector<Request> reads_of(const std::string& key, std::string_view type, const resp::Reply& sample) {
-  std::vector<Request> reads{{"TYPE", key}, {"PEXPIRETIME", key}};
-  const auto add = [&](Request size, Request content) {
+std::vector<client::Request> reads_of(const std::string& key, std::string_view type, const resp::Reply& sample) {
+  std::vector<client::Request> reads{{"TYPE", key}, {"PEXPIRETIME", key}};
+  const auto add = [&](client::Request size, client::Request content) {
     reads.insert(reads.end(), {std::move(size), std::move(content)});
   };
   if (type == "string") add({"STRLEN", key}, {"GETRANGE", key, "0", "16383"});
@@ -50,7 +51,7 @@ std::vector<Request> reads_of(const std::string& key, std::string_view type, con
 }
 
 // Versions of Redis write the same score with different digits, and those before 7.0 have no PEXPIRETIME.
-bool agree(const Request& read, resp::Reply original, const resp::Reply& copy) {
+bool agree(const client::Request& read, resp::Reply original, const resp::Reply& copy) {
   if (read.front() == "PEXPIRETIME" && client::failed_with(client::checked(original), ErrorCode::kUnknownCommand))
     return true;
   if (read.front() == "ZRANGE" && original.elements.size() == copy.elements.size()) {
@@ -105,7 +106,7 @@ Result<http::Info> Comparison::compare_counts() {
 }
 
 Status Comparison::compare_functions() {
-  const Request list{"FUNCTION", "LIST", "WITHCODE"};
+  const client::Request list{"FUNCTION", "LIST", "WITHCODE"};
   const Result<resp::Reply> original = source_.call(list);
   if (client::failed_with(original, ErrorCode::kUnknownCommand)) return Done{};
   const Result<resp::Reply> copied = original ? copy_.call(list) : original.error();
@@ -115,7 +116,7 @@ Status Comparison::compare_functions() {
 }
 
 Status Comparison::compare_database(const std::string& db, std::uint64_t keys_max) {
-  for (Client* client : {&source_, &copy_}) {
+  for (client::Client* client : {&source_, &copy_}) {
     if (const Result<resp::Reply> selected = client->call({"SELECT", db.substr(2)}); !selected) return selected.error();
   }
   const std::uint64_t compared_before = compared_keys_;
@@ -142,7 +143,7 @@ Status Comparison::compare_database(const std::string& db, std::uint64_t keys_ma
 }
 
 Result<std::vector<std::string>> Comparison::find_differences(const std::vector<std::string>& keys) {
-  std::vector<Request> requests;
+  std::vector<client::Request> requests;
   requests.reserve(keys.size());
   for (const std::string& key : keys) requests.push_back({"TYPE", key});
   const Result<Replies> types = source_.call_all(requests);
@@ -153,7 +154,8 @@ Result<std::vector<std::string>> Comparison::find_differences(const std::vector<
 
   requests.clear();
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    for (Request& read : reads_of(keys[i], (*types)[i].text, (*samples)[i])) requests.push_back(std::move(read));
+    for (client::Request& read : reads_of(keys[i], (*types)[i].text, (*samples)[i]))
+      requests.push_back(std::move(read));
   }
   const Result<Replies> originals = source_.call_all(requests);
   const Result<Replies> copies = originals ? copy_.call_all(requests) : originals.error();
@@ -172,4 +174,4 @@ Result<std::vector<std::string>> Comparison::find_differences(const std::vector<
   return different;
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/waiting_node.h"
+#include "server/tools/cluster/waiting_node.h"
 
 #include <fmt/core.h>
 
@@ -9,12 +9,13 @@
 #include "resp/number.h"
 #include "server/net/clock.h"
 #include "server/net/entropy.h"
+#include "server/tools/console.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 // Runs CLUSTER BOOTSTRAP STATUS. A node of an earlier release lacks the command, and never waits.
-Result<resp::Reply> ask_bootstrap_status(Client& client) {
+Result<resp::Reply> ask_bootstrap_status(client::Client& client) {
   Result<resp::Reply> reply = client.call({"CLUSTER", "BOOTSTRAP", "STATUS"});
   if (!client::failed_with(reply, ErrorCode::kUnknownCommand)) return reply;
   reply = client.call({"INFO", "raft"});
@@ -37,7 +38,7 @@ std::string RestoreRecord::text() const {
                      source, began_ms, shard, groups, index, time_ms, bytes, voters);
 }
 
-WaitingNode::WaitingNode(const Endpoint& endpoint, const client::Login& restored)
+WaitingNode::WaitingNode(const client::Endpoint& endpoint, const client::Login& restored)
     : endpoint_(endpoint), logins_{endpoint.login, restored} {
   std::erase_if(logins_, [](const client::Login& login) { return login.password.empty(); });
   logins_.push_back({.user = {}, .password = {}, .tls = endpoint.login.tls, .cluster = {}});
@@ -55,10 +56,10 @@ Error WaitingNode::failure(std::string_view action, const Error& error) const {
 }
 
 // The first command precedes AUTH, because it keeps the connection at this node even with `redirect-mode proxy`.
-Result<Client> WaitingNode::connect() {
-  Endpoint anonymous = endpoint_;
+Result<client::Client> WaitingNode::connect() {
+  client::Endpoint anonymous = endpoint_;
   anonymous.login = {.user = {}, .password = {}, .tls = endpoint_.login.tls, .cluster = {}};
-  Result<Client> client = Client::open(anonymous);
+  Result<client::Client> client = client::Client::open(anonymous);
   if (!client) return failure("query", client.error());
   const Result<resp::Reply> without_login = ask_bootstrap_status(*client);
   if (!without_login && without_login.error().code != ErrorCode::kDenied) {
@@ -91,15 +92,15 @@ Result<Client> WaitingNode::connect() {
 }
 
 Status WaitingNode::refresh() {
-  const Result<Client> client = connect();
+  const Result<client::Client> client = connect();
   return client ? Status(Done{}) : client.error();
 }
 
-Status WaitingNode::run(const Request& step) {
-  Result<Client> client = connect();
+Status WaitingNode::run(const client::Request& step) {
+  Result<client::Client> client = connect();
   if (!client) return client.error();
   client->set_timeout(std::max(endpoint_.change_timeout, endpoint_.query_timeout));
-  Request request{"CLUSTER", "BOOTSTRAP"};
+  client::Request request{"CLUSTER", "BOOTSTRAP"};
   request.insert(request.end(), step.begin(), step.end());
   const Result<resp::Reply> reply = client->call(request);
   return reply ? Status(Done{}) : failure(fmt::format("run CLUSTER BOOTSTRAP {} at", step.front()), reply.error());
@@ -149,4 +150,4 @@ std::optional<RestoreRecord> WaitingNode::restore() const {
   return std::nullopt;
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

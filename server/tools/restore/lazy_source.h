@@ -7,10 +7,10 @@
 
 #include "base/result.h"
 #include "base/unique_fd.h"
-#include "server/admin/console.h"
+#include "server/tools/console.h"
 #include "server/tools/restore/source.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // A private directory in TMPDIR. A child process deletes it when this process ends, even by SIGKILL, because it holds a
 // copy of all data.
@@ -37,19 +37,19 @@ class ScratchDirectory {
 class LazySource {
  public:
   // Copies standard input, a pipe or a device into `scratch`.
-  [[nodiscard]] static Result<LazySource> open(tools::SourceOptions options, const ScratchDirectory& scratch,
+  [[nodiscard]] static Result<LazySource> open(SourceOptions options, const ScratchDirectory& scratch,
                                                Console& console);
 
   // The same for the same backup, or for the same archives and target. It tells a repeated command from another one.
   [[nodiscard]] const std::string& fingerprint() const { return fingerprint_; }
   // The result lives as long as this object.
-  [[nodiscard]] Result<tools::RestoreSource*> read();
+  [[nodiscard]] Result<RestoreSource*> read();
 
  private:
-  tools::SourceOptions options_;
+  SourceOptions options_;
   std::unique_ptr<FileSystem> files_;
-  std::unique_ptr<tools::RestoreSource> data_;
+  std::unique_ptr<RestoreSource> data_;
   std::string fingerprint_;
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

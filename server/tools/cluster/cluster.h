@@ -6,15 +6,15 @@
 #include <string_view>
 #include <vector>
 
-#include "server/admin/endpoint.h"
+#include "server/client/client.h"
 #include "server/http/members.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // A member, as the cluster describes it and as it describes itself.
 struct Node {
   http::Member member;           // from Cluster::view
-  Endpoint endpoint;             // where the node was asked
+  client::Endpoint endpoint;     // where the node was asked
   http::Info info;               // empty if the node did not answer
   std::string error;             // why it did not answer
   bool is_loading = false;       // it did not answer because it loads its data
@@ -45,7 +45,7 @@ inline constexpr std::string_view kDrainMarkDirective = "proc-title-template";
 class Cluster {
  public:
   // Connects to a node, and runs `survey`.
-  [[nodiscard]] static Result<Cluster> open(const Endpoint& first);
+  [[nodiscard]] static Result<Cluster> open(const client::Endpoint& first);
 
   // Queries all members, in parallel. Invalidates the references to nodes. Fails only if no known node answers.
   [[nodiscard]] Status survey();
@@ -54,7 +54,7 @@ class Cluster {
   // Returns the INFO of the leader, or of another node if the leader did not answer.
   [[nodiscard]] const http::Info& view() const { return view_; }
   // Returns the node from which `view` comes.
-  [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
+  [[nodiscard]] const client::Endpoint& endpoint() const { return endpoint_; }
   // Returns the groups of the cluster according to `view`.
   [[nodiscard]] std::shared_ptr<const client::ClusterIdentity> identity() const;
   [[nodiscard]] bool first_is_removed() const { return first_is_removed_; }
@@ -69,7 +69,7 @@ class Cluster {
 
   // Sends a request to the node of `endpoint`. After a lost connection or a leader change, sends it again until the
   // timeout, so running it twice must do no harm. May call `survey`.
-  [[nodiscard]] Result<resp::Reply> call(const Request& request);
+  [[nodiscard]] Result<resp::Reply> call(const client::Request& request);
   // Returns the leader's current INFO, or another node's while no leader answers. May call `survey`. A single section
   // comes from the node of `endpoint`, whether it leads or not.
   [[nodiscard]] Result<http::Info> info(const std::string& section = {});
@@ -78,17 +78,17 @@ class Cluster {
                                   const std::string& section = {});
 
  private:
-  explicit Cluster(const Endpoint& first) : first_(first), endpoint_(first) {}
+  explicit Cluster(const client::Endpoint& first) : first_(first), endpoint_(first) {}
 
   [[nodiscard]] Status ask_any_node();
   void ask_members();
 
-  Endpoint first_;  // from the command line
+  client::Endpoint first_;  // from the command line
   bool first_is_removed_ = false;
-  Endpoint endpoint_;
+  client::Endpoint endpoint_;
   http::Info view_;
   std::vector<Node> nodes_;
-  std::optional<Client> client_;  // connected to `endpoint_`
+  std::optional<client::Client> client_;  // connected to `endpoint_`
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

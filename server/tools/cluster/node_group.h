@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "server/admin/cluster.h"
-#include "server/admin/console.h"
-#include "server/admin/waiting_node.h"
+#include "server/tools/cluster/cluster.h"
+#include "server/tools/cluster/waiting_node.h"
+#include "server/tools/console.h"
 
 // The groups that wait for a cluster (`bootstrap no`), and the steps that bring restored data to one:
 //
@@ -21,7 +21,7 @@
 //
 // A command that is run again after an interruption finds in `restore()` how far the earlier run has come.
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // The nodes of one group. The tool gives the cluster to one of them, the founder, and the others join it.
 class NodeGroup {
@@ -77,4 +77,4 @@ class NodeGroup {
 // Returns the error for nodes that cannot receive a cluster.
 [[nodiscard]] Error does_not_wait(std::string_view nodes, std::string_view reason);
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,4 +1,4 @@
-#include "server/admin/cluster.h"
+#include "server/tools/cluster/cluster.h"
 
 #include <fmt/core.h>
 
@@ -8,12 +8,13 @@
 #include <utility>
 
 #include "server/client/wait.h"
+#include "server/tools/console.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
-Result<http::Info> ask_info(const Endpoint& endpoint) {
-  Result<Client> client = Client::open(endpoint);
+Result<http::Info> ask_info(const client::Endpoint& endpoint) {
+  Result<client::Client> client = client::Client::open(endpoint);
   Result<http::Info> info = client ? client->info("everything") : client.error();
   if (!info) return info;
   if (info->text("loading") == "1") return Error{ErrorCode::kLoading, "the node is loading its data"};
@@ -23,12 +24,12 @@ Result<http::Info> ask_info(const Endpoint& endpoint) {
 
 bool finds_drain_mark(const Node& node) {
   if (node.info.find("raft_drained") != nullptr) return false;
-  Result<Client> client = Client::open(node.endpoint);
+  Result<client::Client> client = client::Client::open(node.endpoint);
   const Result<std::string> value = client ? client->setting(kDrainMarkDirective) : client.error();
   return value && *value == drain_mark(node.info);  // a user without CONFIG can still run `status`
 }
 
-Node ask_member(const http::Member& member, Endpoint endpoint) {
+Node ask_member(const http::Member& member, client::Endpoint endpoint) {
   Node node{.member = member, .endpoint = std::move(endpoint), .info = {}, .error = {}};
   const Result<client::ServerAddress> address = client::ServerAddress::parse(member.address);
   if (address) node.endpoint.address = *address;
@@ -73,7 +74,7 @@ int Node::level() const {
   return static_cast<int>(answered() ? std::max(1.0, info.number("raft_level")) : member.level);
 }
 
-Result<Cluster> Cluster::open(const Endpoint& first) {
+Result<Cluster> Cluster::open(const client::Endpoint& first) {
   Cluster cluster(first);
   if (const Status surveyed = cluster.survey(); !surveyed) return surveyed.error();
   return cluster;
@@ -170,12 +171,12 @@ double Cluster::lag_of(const Node& node) const {
   return std::max(0.0, view_.number("raft_commit_index") - applied);
 }
 
-Result<resp::Reply> Cluster::call(const Request& request) {
+Result<resp::Reply> Cluster::call(const client::Request& request) {
   constexpr std::chrono::seconds kReplyTimeout{15};  // a membership change may wait ten seconds for the previous one
   std::optional<Result<resp::Reply>> reply;
   const Status called = client::Wait(first_.change_timeout).until([&]() -> Status {
     if (reply) static_cast<void>(survey());  // if no node answers, the attempt fails and says so
-    Result<Client> opened = client_ ? std::move(*client_) : Client::open(endpoint_);
+    Result<client::Client> opened = client_ ? std::move(*client_) : client::Client::open(endpoint_);
     if (opened) {
       client_ = std::move(*opened);
       client_->set_timeout(request.front() == "INFO" ? first_.query_timeout : kReplyTimeout);
@@ -187,7 +188,7 @@ Result<resp::Reply> Cluster::call(const Request& request) {
 }
 
 Result<http::Info> Cluster::info(const std::string& section) {
-  const Result<resp::Reply> reply = call(section.empty() ? Request{"INFO"} : Request{"INFO", section});
+  const Result<resp::Reply> reply = call(section.empty() ? client::Request{"INFO"} : client::Request{"INFO", section});
   if (!reply) return reply.error();
   http::Info info(reply->text);
   if (!section.empty() || info.text("raft_role") == "leader") return info;
@@ -205,4 +206,4 @@ Status Cluster::wait_until(std::string_view what, const std::function<bool(const
   });
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

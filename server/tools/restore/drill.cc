@@ -1,4 +1,4 @@
-#include "server/admin/drill.h"
+#include "server/tools/restore/drill.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>
@@ -24,7 +24,7 @@
 #include "server/http/units.h"
 #include "server/replica/settings/settings_file.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 Error system_error(std::string_view action) {
@@ -147,13 +147,13 @@ Status count_restored_keys(const std::string& directory, KeyCounts& counts, Cons
 }
 
 // Several shards are loaded one after the other, so that the machine needs memory and disk space for only one.
-Status restore_and_count(tools::RestoreSource& source, const std::string& directory, Console& console) {
+Status restore_and_count(RestoreSource& source, const std::string& directory, Console& console) {
   const std::uint32_t lone = source.lone_shard();
-  const Result<tools::RestorePlan> plan = lone != 0 ? tools::RestorePlan{0, {{lone}}} : source.plan();
+  const Result<RestorePlan> plan = lone != 0 ? RestorePlan{0, {{lone}}} : source.plan();
   if (!plan) return Error{plan.error().code, "Restore failed: " + plan.error().message};
-  const tools::RestoreDestination to{directory + "/data"};
+  const RestoreDestination to{directory + "/data"};
   KeyCounts counts;
-  for (const tools::RestorePlan::Shard& shard : plan->shards) {
+  for (const RestorePlan::Shard& shard : plan->shards) {
     const auto restored = lone != 0 ? source.restore_alone(lone, to) : source.restore(shard.number, to);
     if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
     if (plan->shards.size() == 1) {
@@ -170,7 +170,7 @@ Status restore_and_count(tools::RestoreSource& source, const std::string& direct
 
 }  // namespace
 
-Status run_drill(tools::RestoreSource& source, Console& console) {
+Status run_drill(RestoreSource& source, Console& console) {
   client::defer_interruptions();
   const char* const parent = std::getenv("TMPDIR");
   std::string directory =
@@ -188,4 +188,4 @@ Status run_drill(tools::RestoreSource& source, Console& console) {
   return Done{};
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

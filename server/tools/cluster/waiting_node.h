@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "server/admin/endpoint.h"
+#include "server/client/client.h"
 #include "server/replica/peers/member_address.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // Describes one group's part of a restore. The founder keeps it with the data.
 struct RestoreRecord {
@@ -40,15 +40,15 @@ struct RestoreRecord {
 class WaitingNode {
  public:
   // Restored users replace the configured ones, so each connection tries the login of `endpoint`, `restored`, and none.
-  WaitingNode(const Endpoint& endpoint, const client::Login& restored);
+  WaitingNode(const client::Endpoint& endpoint, const client::Login& restored);
   // Returns the node at another address, with the same logins.
   [[nodiscard]] WaitingNode at(client::ServerAddress address) const;
 
   // Connects, logs in, and asks the node again.
-  [[nodiscard]] Result<Client> connect();
+  [[nodiscard]] Result<client::Client> connect();
   [[nodiscard]] Status refresh();
   // Runs CLUSTER BOOTSTRAP with these arguments.
-  [[nodiscard]] Status run(const Request& step);
+  [[nodiscard]] Status run(const client::Request& step);
   [[nodiscard]] Error failure(std::string_view action, const Error& error) const;
 
   // The following functions return what the node said when it was last asked.
@@ -63,12 +63,12 @@ class WaitingNode {
   [[nodiscard]] std::map<std::uint64_t, replica::MemberAddress> initial_members() const;
   [[nodiscard]] std::optional<RestoreRecord> restore() const;
   // Has the login that the node has last accepted.
-  [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
+  [[nodiscard]] const client::Endpoint& endpoint() const { return endpoint_; }
 
  private:
-  Endpoint endpoint_;
+  client::Endpoint endpoint_;
   std::vector<client::Login> logins_;  // the one that was last accepted is first
   http::Info status_;
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "server/admin/endpoint.h"
+#include "server/client/client.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 // A node that is to join the cluster, as a member or with its group.
 struct Newcomer {
@@ -14,11 +14,11 @@ struct Newcomer {
   // Parses HOST:PORT or HOST:PORT@PEER-PORT.
   [[nodiscard]] static Result<Newcomer> parse(const std::string& text);
   // Connects with the options of `cluster`, or without its login, since a new node may not have the users yet.
-  [[nodiscard]] Result<Client> connect(Endpoint cluster) const;
+  [[nodiscard]] Result<client::Client> connect(client::Endpoint cluster) const;
   // Asks the node for its peer port, unless that was given. It cannot be derived from `address`, which may have the TLS
   // port or a forwarded one.
-  [[nodiscard]] Status ask_peer_port(Client& client);
-  [[nodiscard]] Request meet_request() const;
+  [[nodiscard]] Status ask_peer_port(client::Client& client);
+  [[nodiscard]] client::Request meet_request() const;
 };
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

@@ -1,10 +1,11 @@
-#include "server/admin/newcomer.h"
+#include "server/tools/cluster/newcomer.h"
 
 #include <fmt/core.h>
 
 #include "resp/number.h"
+#include "server/tools/console.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 
 Result<Newcomer> Newcomer::parse(const std::string& text) {
   const std::size_t at = text.find('@');
@@ -16,18 +17,18 @@ Result<Newcomer> Newcomer::parse(const std::string& text) {
   return Newcomer{*parsed, std::to_string(port)};
 }
 
-Result<Client> Newcomer::connect(Endpoint cluster) const {
+Result<client::Client> Newcomer::connect(client::Endpoint cluster) const {
   cluster.address = address;
   cluster.login.cluster = nullptr;
-  Result<Client> client = Client::open(cluster);
+  Result<client::Client> client = client::Client::open(cluster);
   if (!client::failed_with(client, ErrorCode::kDenied)) return client;
   cluster.login.user.clear();
   cluster.login.password.clear();
-  Result<Client> anonymous = Client::open(cluster);
+  Result<client::Client> anonymous = client::Client::open(cluster);
   return anonymous && anonymous->info("server") ? std::move(anonymous) : std::move(client);
 }
 
-Status Newcomer::ask_peer_port(Client& client) {
+Status Newcomer::ask_peer_port(client::Client& client) {
   if (!peer_port.empty()) return Done{};
   const Result<http::Info> info = client.info("everything");
   if (!info) return info.error();
@@ -49,10 +50,10 @@ Status Newcomer::ask_peer_port(Client& client) {
   return Done{};
 }
 
-Request Newcomer::meet_request() const {
-  Request request{"CLUSTER", "MEET", address.host, address.port};
+client::Request Newcomer::meet_request() const {
+  client::Request request{"CLUSTER", "MEET", address.host, address.port};
   if (!peer_port.empty()) request.push_back(peer_port);
   return request;
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools

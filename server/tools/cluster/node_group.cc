@@ -1,4 +1,4 @@
-#include "server/admin/node_group.h"
+#include "server/tools/cluster/node_group.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +10,7 @@
 #include "base/file_system.h"
 #include "server/http/units.h"
 
-namespace redraft::admin {
+namespace redraft::tools {
 namespace {
 
 constexpr std::size_t kRestorePiece_bytes = std::size_t{512} << 10;  // below the lowest proto-max-bulk-len
@@ -40,12 +40,12 @@ Result<std::vector<FileToSend>> list_data_files(FileSystem& files, const std::st
 }
 
 // Sends one file. `sent` is called with the size of each piece that the node has written.
-Status send_data_file(FileSystem& files, const std::string& directory, const FileToSend& wanted, Client& client,
+Status send_data_file(FileSystem& files, const std::string& directory, const FileToSend& wanted, client::Client& client,
                       const std::function<void(std::uint64_t)>& sent) {
   const Result<std::unique_ptr<File>> file = files.open(directory + "/" + wanted.name, OpenMode::kRead);
   if (!file) return file.error();
   for (std::uint64_t offset = 0; offset < wanted.bytes;) {
-    std::vector<Request> pieces;
+    std::vector<client::Request> pieces;
     while (offset < wanted.bytes && pieces.size() < kRestorePiecesInFlight) {
       std::string bytes(std::min<std::uint64_t>(kRestorePiece_bytes, wanted.bytes - offset), '\0');
       const Result<std::size_t> size = (*file)->read_at(offset, bytes);
@@ -195,12 +195,12 @@ Status NodeGroup::send(const std::string& directory, RestoreRecord record, Conso
   for (const FileToSend& file : *wanted) record.bytes += file.bytes;
   if (Status fits = check_space_of_members(record.bytes); !fits) return fits;
   if (Status prepared = prepare(console); !prepared) return prepared;
-  Result<Client> client = founder().connect();
+  Result<client::Client> client = founder().connect();
   if (!client) return client.error();
-  const Endpoint& endpoint = founder().endpoint();
+  const client::Endpoint& endpoint = founder().endpoint();
   console.note(
       fmt::format("Sending {} to {}", http::size_text(static_cast<double>(record.bytes)), endpoint.address.text()));
-  const tools::Progress progress = console.progress_bar("Sending");
+  const Progress progress = console.progress_bar("Sending");
   client->set_timeout(std::max(endpoint.change_timeout, endpoint.query_timeout));
   const auto call = [&](const std::string& step, const std::string& argument) {
     const Result<resp::Reply> reply = client->call({"CLUSTER", "BOOTSTRAP", step, argument});
@@ -239,10 +239,10 @@ void NodeGroup::invite(const Cluster& group) {
     WaitingNode& node = nodes_[i];
     if (!node.refresh() || !(node.is_joining() || (node.is_waiting() && node.run({"JOIN"})))) continue;
     const auto& [host, port, peer_port] = members_[i];
-    if (Result<Client> leader = Client::open(group.endpoint())) {
+    if (Result<client::Client> leader = client::Client::open(group.endpoint())) {
       static_cast<void>(leader->call({"CLUSTER", "MEET", host, std::to_string(port), std::to_string(peer_port)}));
     }
   }
 }
 
-}  // namespace redraft::admin
+}  // namespace redraft::tools
