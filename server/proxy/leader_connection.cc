@@ -40,6 +40,7 @@ void LeaderConnection::disconnect() {
 
 void LeaderConnection::start() {
   connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
+  proxied_.expect_term(attempt_term_);
 }
 
 void LeaderConnection::on_data(std::string_view bytes) {

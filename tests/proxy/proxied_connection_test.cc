@@ -185,6 +185,20 @@ TEST_F(ProxiedConnectionTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
   }
 }
 
+TEST_F(ProxiedConnectionTest, AfterASlowHandshakeAnAbandonedWriteIsSentOnlyToTheExpectedLeader) {
+  for (const std::uint64_t term : {4, 5}) {
+    restart();
+    proxied_.expect_term(4);
+    proxied_.connected();
+    ask({"INCR", "x"});
+    proxied_.set_time(300);
+    proxied_.hang_up();
+    proxied_.from_leader(std::string(":").append(std::to_string(term)).append("\r\n"));
+    EXPECT_EQ(proxied_.to_leader().find("INCR") != std::string::npos, term == 4);
+    EXPECT_EQ(proxied_.to_client().starts_with("-CLUSTERDOWN "), term == 5);
+  }
+}
+
 TEST_F(ProxiedConnectionTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   ask({"CLIENT", "ONCE", "1-a"});
   ask({"INCR", "x"});

@@ -90,6 +90,8 @@ class ProxiedConnection {
   [[nodiscard]] bool stopped() const { return stopped_; }
 
   // ---- The leader's side
+  // Sets the term of the leader that is known when the client arrives, or 0 if none is.
+  void expect_term(std::uint64_t term) { expected_term_ = term; }
   //
   // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
   // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
@@ -328,6 +330,7 @@ class ProxiedConnection {
   // The leader, and the search for the next one.
   Phase phase_ = Phase::kFirstContact;
   Departure departure_ = Departure::kUnplanned;
+  std::uint64_t expected_term_ = 0;
   Handshake handshake_;
   Stream stream_;
   std::uint64_t last_input_ms_ = 0;

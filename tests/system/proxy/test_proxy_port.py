@@ -3,6 +3,7 @@ happens to the leader."""
 
 import contextlib
 import signal
+import socket
 import threading
 import time
 import unittest
@@ -92,6 +93,28 @@ class ProxyPort(unittest.TestCase):
         self.cluster.start()
         with self.cluster.connect() as connection:
             self.assertEqual(connection.ask("LRANGE", "written", -1, -1), [str(acknowledged).encode()])
+
+    def test_a_write_that_its_client_gave_up_on_does_not_run_when_the_node_of_the_proxy_is_elected(self):
+        leader, (node, other) = self.cluster.wait_leader(), self.cluster.followers()
+        other.kill()
+        other.command += ["--election-timeout", "600000"]
+        leader.signal(signal.SIGSTOP)
+        self.addCleanup(leader.signal, signal.SIGCONT)
+
+        def abandon_write():
+            client = self.connect(node)
+            client.send("RPUSH", "written", "late")
+            time.sleep(0.5)  # the timeout of the client
+            client.socket.shutdown(socket.SHUT_WR)
+            return client
+
+        clients = [abandon_write()]
+        with node.connect() as connection:
+            wait_for(lambda: connection.info("raft")["raft_leader_id"] == "0", "election")
+        clients += [abandon_write(), abandon_write()]  # the proxy learns meanwhile that there is no leader
+        other.start()
+        for client in clients:
+            self.assertRegex(client.read().raw, b"^-CLUSTERDOWN ")
 
     def test_clients_continue_across_leader_changes(self):
         def kill(leader):
