@@ -364,7 +364,7 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   switch (const Handshake::Outcome outcome = handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       // A node holds a handshake during an election. If it wins, only its term shows that the leader has changed.
-      if (client_ == Client::kGaveUp && term() > expected_term_) return leave_leader();
+      if (gave_up_ && phase_ == Phase::kFirstContact && handshake_.term() > expected_term_) return leave_leader();
       phase_ = Phase::kOpen;
       has_refused_ = false;
       if (deferred_state_ == DeferredState::kUnsent) deferred_state_ = DeferredState::kRestored;

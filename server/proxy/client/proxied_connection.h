@@ -60,7 +60,9 @@ class ProxiedConnection {
   // because a client that has given up on a write may have made a newer one elsewhere. They are still resent after a
   // leadership transfer if the client closed right after sending, since that client has not given up on anything.
   void hang_up();
-  [[nodiscard]] bool half_closed() const { return client_ != Client::kConnected; }
+  // For the router, which keeps its connections open after the client has closed.
+  void note_gave_up() { gave_up_ = true; }
+  [[nodiscard]] bool half_closed() const { return half_closed_; }
   // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
   // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
@@ -193,11 +195,6 @@ class ProxiedConnection {
   using Step = ConnectionState::Step;
   using Request = SentRequest;
 
-  enum class Client : std::uint8_t {
-    kConnected,
-    kLeftAtOnce,  // it has half-closed right after sending
-    kGaveUp,      // it has half-closed after waiting for a reply
-  };
   enum class Phase : std::uint8_t {
     kFirstContact,  // no node has accepted, refused or failed yet
     kOpen,          // the node has accepted the handshake
@@ -303,9 +300,7 @@ class ProxiedConnection {
   [[nodiscard]] bool must_stay_writable() const;
   void on_refusal(std::string_view reply);
   void note_leader(std::string_view refusal);
-  [[nodiscard]] bool too_late() const {
-    return client_ == Client::kGaveUp || (half_closed() && departure_ != Departure::kPlanned);
-  }
+  [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || departure_ != Departure::kPlanned); }
   [[nodiscard]] bool ends_with_leader() const;
   void leave_leader();
   void on_outcome(std::string_view reply);
@@ -321,7 +316,8 @@ class ProxiedConnection {
   bool over_ = false;
 
   // The client.
-  Client client_ = Client::kConnected;
+  bool half_closed_ = false;
+  bool gave_up_ = false;        // it has closed after waiting for a reply, and not right after sending
   std::uint64_t input_ms_ = 0;  // when the client last sent something
   std::uint64_t bytes_in_ = 0;
   std::uint64_t bytes_in_when_read_ = 0;

@@ -30,7 +30,8 @@ constexpr std::string_view kTooLate = "The command did not run: the leader chang
 }  // namespace
 
 void ProxiedConnection::hang_up() {
-  client_ = now_ms_ > input_ms_ + kImmediateClose_ms ? Client::kGaveUp : Client::kLeftAtOnce;
+  half_closed_ = true;
+  gave_up_ = gave_up_ || now_ms_ > input_ms_ + kImmediateClose_ms;
   if (!must_stay_writable()) end_session();
   if (searching() && too_late()) return give_up(kTooLate);
   send_requests();

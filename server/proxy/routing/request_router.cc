@@ -138,6 +138,7 @@ void RequestRouter::close_if_finished() {
   // A client that has given up on a write may have made a newer one elsewhere, so the next leader must not get it.
   const bool awaits_error = grouper_.size_of_incomplete() == SIZE_MAX;
   if (groups_.empty() && !awaits_error) over_ = true;
+  if (gave_up_) connections_.note_gave_up();
   if (gave_up_ && connections_.awaits_leader()) over_ = true;
   if (groups_.empty()) return;
   // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need

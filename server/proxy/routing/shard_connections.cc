@@ -157,6 +157,10 @@ std::optional<ShardId> ShardConnections::prepared_shard() const {
   return found == peers_.end() ? std::nullopt : std::optional(found->first);
 }
 
+void ShardConnections::note_gave_up() {
+  for (auto& [shard, peer] : peers_) peer.proxied->note_gave_up();
+}
+
 bool ShardConnections::awaits_leader() const {
   return std::ranges::any_of(
       peers_, [](const auto& peer) { return !peer.second.awaited.empty() && peer.second.proxied->searching(); });

@@ -66,6 +66,7 @@ class ShardConnections {
   [[nodiscard]] std::optional<ShardId> prepared_shard() const;
   // Returns true if requests are waiting for a shard's next leader.
   [[nodiscard]] bool awaits_leader() const;
+  void note_gave_up();
 
  private:
   struct Awaited {

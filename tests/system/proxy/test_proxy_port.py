@@ -11,6 +11,7 @@ import uuid
 
 from cluster import Proxied, wait_for
 from resp import Closed, Connection
+from shards.sharded import Sharded, ask
 
 
 class Counter(threading.Thread):
@@ -41,6 +42,40 @@ class Counter(threading.Thread):
                         self.counted, self.last = self.counted + 1, int(reply.value)
         except (OSError, Closed) as error:
             self.other.append(error)
+
+
+class AbandonedWrites(unittest.TestCase):
+    """The node of the proxy holds the handshakes of new clients during an election, and then wins it."""
+
+    def abandon_write(self, node):
+        client = self.enterContext(Connection(node.proxy_port, timeout=30))
+        client.send("RPUSH", "b", "late")
+        time.sleep(0.5)  # the timeout of the client
+        client.socket.shutdown(socket.SHUT_WR)
+        return client
+
+    def check(self, leader, nodes):
+        node, other = (one for one in nodes if one is not leader)
+        other.kill()
+        other.command += ["--election-timeout", "600000"]
+        leader.signal(signal.SIGSTOP)
+        clients = [self.abandon_write(node)]
+        wait_for(lambda: b"raft_leader_id:0" in ask(node, "INFO", "raft"), "election")
+        clients += [self.abandon_write(node), self.abandon_write(node)]
+        other.start()
+        for client in clients:
+            with contextlib.suppress(Closed):
+                self.assertRegex(client.read().raw, b"^-CLUSTERDOWN ")
+        wait_for(lambda: b"role:master" in ask(node, "INFO", "replication"), "new leader")
+        self.assertEqual(ask(node, "RPUSH", "b", "new"), 1)
+
+    def test_they_do_not_run(self):
+        cluster = self.enterContext(Proxied(short_timeout=True))
+        self.check(cluster.wait_leader(), cluster.nodes)
+
+    def test_they_do_not_run_with_shards(self):
+        cluster = self.enterContext(Sharded(2, 3, short_timeout=True, proxy=True))
+        self.check(cluster.leader(cluster.groups[0]), cluster.groups[0])
 
 
 class ProxyPort(unittest.TestCase):
@@ -93,28 +128,6 @@ class ProxyPort(unittest.TestCase):
         self.cluster.start()
         with self.cluster.connect() as connection:
             self.assertEqual(connection.ask("LRANGE", "written", -1, -1), [str(acknowledged).encode()])
-
-    def test_a_write_that_its_client_gave_up_on_does_not_run_when_the_node_of_the_proxy_is_elected(self):
-        leader, (node, other) = self.cluster.wait_leader(), self.cluster.followers()
-        other.kill()
-        other.command += ["--election-timeout", "600000"]
-        leader.signal(signal.SIGSTOP)
-        self.addCleanup(leader.signal, signal.SIGCONT)
-
-        def abandon_write():
-            client = self.connect(node)
-            client.send("RPUSH", "written", "late")
-            time.sleep(0.5)  # the timeout of the client
-            client.socket.shutdown(socket.SHUT_WR)
-            return client
-
-        clients = [abandon_write()]
-        with node.connect() as connection:
-            wait_for(lambda: connection.info("raft")["raft_leader_id"] == "0", "election")
-        clients += [abandon_write(), abandon_write()]  # the proxy learns meanwhile that there is no leader
-        other.start()
-        for client in clients:
-            self.assertRegex(client.read().raw, b"^-CLUSTERDOWN ")
 
     def test_clients_continue_across_leader_changes(self):
         def kill(leader):
