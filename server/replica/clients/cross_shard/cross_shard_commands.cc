@@ -39,8 +39,7 @@ constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agre
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
 
-// Returns true if all shards have confirmed in the first round of a read, and the coordinator's keys are still the
-// same.
+// Returns true if all shards have confirmed in the first round of a read, and the coordinator's keys are unchanged.
 bool is_confirmed_early(const Attempts::Attempt& attempt, ShardId self, const StateMachine& state) {
   const auto has_confirmed = [&](const auto& one) {
     const auto& [shard, part] = one;
@@ -321,12 +320,13 @@ bool CrossShardCommands::answer_aborted(Session& session, Request& request) {
 bool CrossShardCommands::commit(Session& session, Request& request, Arguments arguments) {
   const Command& command = *request.command;
   const bool is_transaction = command.id == CommandId::kExec;
+  const CommandId command_id = is_transaction ? CommandId::kTransaction : command.id;
   const bool is_mset = request.plan.split && command.split == commands::Split::kByPair;
   CommitPlan plan{.id = *request.attempt,
                   .form = is_mset              ? CommitPlan::Form::kSplitMset
                           : request.plan.split ? CommitPlan::Form::kSplit
                                                : CommitPlan::Form::kGather,
-                  .command = is_transaction ? CommandId::kTransaction : command.id,
+                  .command = command_id,
                   .resp3 = session.writer().resp3(),
                   .drops_indexes = request.plan.split && request.plan.split->flushes_indexes()};
   if (plan.form == CommitPlan::Form::kSplit && (!session.idempotency_key.empty() || session.proxy.session != nullptr)) {
@@ -358,9 +358,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
   }
   request.caching = session.tracking != nullptr && session.tracking->caching;
   request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
-  if (!writes_.propose(session, is_transaction ? CommandId::kTransaction : command.id, command, inner, logged)) {
-    return false;
-  }
+  if (!writes_.propose(session, command_id, command, inner, logged)) return false;
   if (is_transaction) watched_keys_.end_transaction(session);
   if (session.writes.pending == 0) {  // it was refused
     end(session);
@@ -378,28 +376,23 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
 // a split request.
 bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (!session.pending.empty()) return false;
+  const AttemptId id = *request.attempt;
+  const Attempts::Attempt& attempt = attempts_.at(id);
+  if (request.wake_us == 0) request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempt, settings_);
   const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
-  const bool has_committed = attempts_.at(*request.attempt).state == Attempts::State::kCommitted;
-  if (was_applied && has_committed && request.plan.awaited_replies() != nullptr &&
+  if (was_applied && attempt.state == Attempts::State::kCommitted && request.plan.awaited_replies() != nullptr &&
       request.command->split != commands::Split::kByPair) {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
-    if (request.wake_us == 0)
-      request.wake_us =
-          now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(*request.attempt), settings_);
-    const bool complete = std::ranges::all_of(attempts_.at(*request.attempt).parts, has_replies);
-    if (!complete && now_.monotonic_us < request.wake_us) return false;
+    if (!std::ranges::all_of(attempt.parts, has_replies) && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
     invalidate_split_reads(events_, session, request.tracked_commands, request.caching,
-                           request.plan.shares.at(request.attempt->shard).keys);
+                           request.plan.shares.at(id.shard).keys);
   }
   if (output_.withholds_reply(session.id())) {
-    const AttemptId id = *request.attempt;
-    if (request.wake_us == 0)
-      request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempts_.at(id), settings_);
     const bool is_late = now_.monotonic_us >= request.wake_us;
     if (!withheld_.release(session, *request.command, id, is_late, request.silent, request.caching)) return false;
   }
-  invalidate_foreign_keys(events_, session, request.plan, request.attempt->shard);
+  invalidate_foreign_keys(events_, session, request.plan, id.shard);
   ready_.resume(session, Hold::kShards);
   return true;
 }
