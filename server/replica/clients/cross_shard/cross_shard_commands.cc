@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
 #include "resp/reply_reader.h"
 #include "server/commands/scripts.h"
@@ -12,7 +13,6 @@
 #include "server/replica/clients/cross_shard/shard_gate.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/shards/commit/fetched_values.h"
-#include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/shards/borrowed_keys.h"
 #include "server/replica/state/shards/map_records.h"
 #include "server/search/registry.h"
@@ -121,31 +121,53 @@ bool CrossShardCommands::advance(Session& session, Request& request, Arguments a
   }
   if (attempt.state == Attempts::State::kRefused) return handle_refusal(session, request, attempt.refusal);
   if (attempt.state == Attempts::State::kSilent || !protocol_.serving()) return handle_refusal(session, request, {});
+  ensure(attempt.state == Attempts::State::kAnswered, "a request is not dispatched again after its commit");
+  ensure(!request.blocks || request.plan.takes_locks(), "a blocking command learns from its locks which key is ready");
+  if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
+  if (request.plan.form == Form::kRead) return advance_read(session, request, arguments);
+  if (request.plan.form == Form::kQuery) return advance_query(session, request, arguments);
+  return advance_locked(session, request, arguments, keys);
+}
+
+bool CrossShardCommands::advance_read(Session& session, Request& request, Arguments arguments) {
+  ensure(request.plan.reach == ShardScope::kOneShard, "a read of all shards is planned as a query");
+  if (request.read_reply) return answer_read(session, request, arguments);
+  const MemberFilter::Verdict values = check_values(session, request);
+  if (values == MemberFilter::Verdict::kTooLarge) return handle_too_large(session, request);
+  if (values == MemberFilter::Verdict::kStale) return retry(session, request, 0, kLockedError);
+  return run_read(session, request, arguments);
+}
+
+bool CrossShardCommands::advance_query(Session& session, Request& request, Arguments arguments) {
   if (request.query.round != Query::Round::kAsking) return continue_count(session, request, arguments);
-  if (request.plan.reach == ShardScope::kWholeShards && !covers_all_slots(attempt, state_.store()->shards().slots)) {
-    return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
-  }
-  if (request.plan.form == Form::kQuery) return take_query_answers(session, request, arguments);
+  if (misses_slots(request)) return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
+  return take_query_answers(session, request, arguments);
+}
+
+bool CrossShardCommands::advance_locked(Session& session, Request& request, Arguments arguments,
+                                        const RequestKeys& keys) {
+  ensure(!request.read_reply && request.query.round == Query::Round::kAsking, "locks are taken in a single round");
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  if (misses_slots(request)) return retry(session, request, kStaleMapPause_us, kSlotsInFluxError);
   if (request.plan.reach != ShardScope::kOneShard && !covers_all_shards(attempt, protocol_.network()) &&
       !asks_about_known_scripts(*request.command, arguments, state_) &&
       needs_every_shard(*request.command, arguments, session.transaction.commands, session.db, *state_.store())) {
     return retry(session, request, kStaleMapPause_us, kShardDownError);
   }
-  if (!request.plan.split && fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store())) {
-    return handle_too_large(session, request);
-  }
-  const MemberFilter::Verdict members =
-      request.read_reply ? MemberFilter::Verdict::kComplete : request.filter.check(attempt, session.db, state_);
-  if (members == MemberFilter::Verdict::kTooLarge) return handle_too_large(session, request);
-  if (members == MemberFilter::Verdict::kStale) return retry(session, request, 0, kLockedError);
+  const MemberFilter::Verdict values = check_values(session, request);
+  if (values == MemberFilter::Verdict::kTooLarge) return handle_too_large(session, request);
+  if (values == MemberFilter::Verdict::kStale) return retry(session, request, 0, kLockedError);
   if (request.plan.split && RequestConditions::rejects_scripts(request.plan, attempt)) {
     request.findings.gathers_scripts = true;
     return retry(session, request, 0, kShardDownError);
   }
-  if (request.plan.form == Form::kWatch) return finish_watch(session, request, arguments);
-  if (request.blocks) return commit_blocking(session, request, arguments, keys);
-  if (request.plan.form != Form::kRead) return commit(session, request, arguments);
-  return request.read_reply ? answer_read(session, request, arguments) : run_read(session, request, arguments);
+  return request.blocks ? commit_blocking(session, request, arguments, keys) : commit(session, request, arguments);
+}
+
+MemberFilter::Verdict CrossShardCommands::check_values(const Session& session, Request& request) {
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  const bool is_too_large = !request.plan.split && fetched_bytes(attempt) > cross_shard_max_bytes(*state_.store());
+  return is_too_large ? MemberFilter::Verdict::kTooLarge : request.filter.check(attempt, session.db, state_);
 }
 
 bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {

@@ -23,6 +23,7 @@
 #include "server/replica/clients/writes/watched_keys.h"
 #include "server/replica/clients/writes/writes.h"
 #include "server/replica/shards/commit/commit_protocol.h"
+#include "server/replica/shards/commit/whole_shards.h"
 
 namespace redraft::replica {
 
@@ -90,6 +91,18 @@ class CrossShardCommands {
   };
 
   bool advance(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
+  // Once all shards have answered a round, each form has its own steps. A read runs after its first round, and is
+  // answered after its confirmation.
+  bool advance_read(Session& session, Request& request, Arguments arguments);
+  bool advance_query(Session& session, Request& request, Arguments arguments);
+  // Commits if the right shards are locked, the fetched values are complete, and each shard can run its scripts.
+  bool advance_locked(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
+  // Returns true if the request means all keys, and the answers do not cover each assigned slot exactly once.
+  [[nodiscard]] bool misses_slots(const Request& request) const {
+    return request.plan.reach == ShardScope::kWholeShards &&
+           !covers_all_slots(attempts_.at(*request.attempt), state_.store()->shards().slots);
+  }
+  [[nodiscard]] MemberFilter::Verdict check_values(const Session& session, Request& request);
   bool start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
   void plan_blocking(const Session& session, Request& request);
   bool commit_blocking(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
