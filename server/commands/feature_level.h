@@ -2,73 +2,148 @@
 
 #include <cstdint>
 
-namespace redraft::commands {
+namespace redraft {
 
-// The effect of an entry must not depend on the release that applies it. A command whose stored result changes between
-// releases therefore checks `Context::level`, the feature level of the entry. The leader writes the highest level that
-// all members support (docs/internals/entry-payload.md).
-enum FeatureLevel : std::uint8_t {
-  kFirstLevel = 1,
-  // SORT's BY and GET need permission to read every key. A blocked client's permissions are checked when it is served.
-  // Random choices with too large a count fail before drawing any number. BITFIELD's i1 holds 0 and -1. The first line
-  // of a script or library is split like an inline request. In scripts, SORT orders sets deterministically, numbers
-  // become arguments with the fewest digits, and a permission error is ERR. RESTORE trusts a stream's entries, computes
-  // the entries read by groups in old payloads, and accepts the payloads of Redis 7.4. Users and settings can change in
-  // transactions. LREM accepts the smallest integer. New options: NOVALUES for HSCAN; IFEQ and related conditions for
-  // SET; KEEPREF, DELREF and ACKED for XADD and XTRIM; IDMP for XADD; CLAIM for XREADGROUP.
-  kSecondLevel = 2,
-  // The cluster can skip a command that crashes the nodes.
-  // The budgets of scripts are strict (scripting::Budget), and their numbers portable (scripting::PortableNumbers).
-  // With maxmemory, scripts and open-ended writes are charged a memory budget, and replies that repeat values are
-  // bounded; random choices with repetition take one number from the entry's seed.
-  // In a logged script, DBSIZE, KEYS, SCAN, RANDOMKEY and MEMORY USAGE are deterministic, and OBJECT IDLETIME and
-  // OBJECT FREQ fail.
-  // FUNCTION RESTORE keeps a function that moves between two libraries.
-  // CLIENT ONCE ids from a fast clock do not push out current ids (store::IdempotencyTable::Policy).
-  // Commands from the source of REPLICAOF are exempt from some checks that apply to clients (Context::from_source), and
-  // the source's commands that fail are counted (replicated.h).
-  // A cluster's first entry also lowers a node's number of databases to the cluster's.
-  // Replies, error texts and options follow Redis 8.8 and Valkey 9.1 instead of Redis 7.2. For streams this covers lag
-  // and entries read, DELREF and ACKED, CLAIM and XINFO, and a stream stores its producers' messages and the entries
-  // that XNACK has released. The array type is new. SET with an expiry time in the past only deletes the key.
-  // RESTORE accepts payloads of any version, payloads without a checksum, and compact hashes.
-  // Scripts, and the libraries that are loaded from now on, get the globals of Redis 8 (scripting::Environment).
-  // ACL rules can name databases. The LRM eviction policies and import-mode can be set.
-  // JSON documents, Bloom filters and search indexes are new.
-  // Groups can be shards of one cluster (docs/internals/shards.md).
-  kThirdLevel = 3,
-  // With maxmemory, scripts and transactions are charged their net growth and have an extra margin, and an overdraft of
-  // the budget is paid back by eviction (memory_budget.h). MEMORY USAGE in a logged script reports the new nominal
-  // sizes. ARGREP and JSONPath's =~ use server/regex and its step counts instead of RE2, and ARGREP's work is limited.
-  // Subnormal numbers, close cases of Lua's math functions and tonumber do not depend on the C library.
-  // FT.DROPINDEX DD and FT.DROP keep the keys that Redis would not have indexed, and are refused if SKIPINITIALSCAN may
-  // have skipped keys. FT.CREATE does not store that option if there is nothing to skip.
-  // An index that gets its first HNSW field is marked as having graphs.
-  // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail. JSON.MSET and JSON.GET with many
-  // paths are charged other steps and working memory. JSON.DEL deletes a key whose root it empties, and JSON.GET and
-  // JSON.SET have the option FORMAT. requirepass is logged and stored as a hash
-  // (replica/state/password_hash.h). A skipped command stays on record for as long as it is refused. Members tell each
-  // other of reads that crash nodes.
-  // With shards (docs/internals/shards.md): participants vote, and may keep a CLIENT ONCE id and its reply. Borrowed
-  // keys keep their expiry times, and a move uses one shift. Gathered requests can be undone, and scripts run in split
-  // parts. The mixed form fetches excerpts of values, and all types of values move in parts. A lock on definitions
-  // blocks no slot. A committed part is never skipped automatically. Scripts from a proxy port cannot call commands for
-  // all keys, and node settings can be stored for all nodes. A locked key does not expire, and a part runs at the time
-  // of its commit or lock. Scripts from a proxy port and in transactions across shards are undone whole, and a
-  // participant rehearses its scripts in the Lock entry. A copy of a shard can be reconciled with the slots that have
-  // moved since. ACL rules can name CLUSTER BOOTSTRAP, CLUSTER DRAIN and CLUSTER RECOVER.
-  // FT.CREATE and FT.ALTER accept LANGUAGE_FIELD and PHONETIC.
-  // Commands from a proxy port belong to sessions, whose replies are stored (store::SessionTable).
-  kFourthLevel = 4,
-  // The replies of sessions are charged to a budget. A request is deferred if that is used up, or if it is a read that
-  // is not short (short_reads.h).
-  // EXEC tells a changed key from another in the same place of the WATCH table, or fails (store::ChangeHistory).
-  // A JSONPath filter evaluates an operand that begins with `$` once, and is charged fewer steps. JSON.GET with one
-  // path given twice replies with an object.
-  // A script that a proxied client sends with EVAL enters the replicated cache even if it only reads.
+// The effect of an entry must not depend on the release that applies it. Each change to a stored result or a protocol
+// is therefore a feature, whose value here is the level that brings it. The leader writes into each entry the highest
+// level that all members support (docs/internals/entry-payload.md). A new command has its level in its record instead.
+// The features of one level compare equal, so use them only with the functions below.
+enum class Feature : std::uint8_t {
+  kAddressGossip = 2,          // Members tell each other where they reach other members.
+  kBlockedClientAcl = 2,       // A blocked client's permissions are checked when it is served.
+  kClientOnce = 2,             // CLIENT ONCE is new. Entries maintain its table, and digests omit its replies.
+  kConfigInTransactions = 2,   // Users and settings can change in transactions.
+  kEarlyRandomCountCheck = 2,  // Random choices with too large a count fail before drawing any number.
+  kFewerScriptSteps = 2,       // The default of script-steps-max is lower.
+  kHscanNoValues = 2,          // HSCAN has NOVALUES.
+  kInlineShebang = 2,          // The first line of a script or library is split like an inline request.
+  kLongPeerStatus = 2,         // A peer accepts a longer status, and ignores the fields that it does not know.
+  kLremSmallestCount = 2,      // LREM accepts the smallest integer.
+  kOneBitSignedField = 2,      // BITFIELD's i1 holds 0 and -1.
+  kRedis74Payloads = 2,        // RESTORE accepts the payloads of Redis 7.4 and Valkey.
+  kReplicaof = 2,              // REPLICAOF can replicate a Redis.
+  kRestoreStreamCounts = 2,    // RESTORE trusts a stream's entries, and computes entries-read for old payloads.
+  kScriptAclErr = 2,           // A permission error in a script is ERR instead of NOPERM.
+  kScriptsSortSets = 2,        // In scripts, SORT orders sets deterministically.
+  kSetConditions = 2,          // SET has IFEQ and related conditions.
+  kShortestScriptNumbers = 2,  // A script's numbers become arguments with the fewest digits.
+  kSortPatternAcl = 2,         // SORT's BY and GET need permission to read every key.
+  kStreamOptions = 2,          // XADD and XTRIM get KEEPREF, DELREF and ACKED. IDMP and XREADGROUP CLAIM are new.
+  kWallClockCorrection = 2,    // The leader corrects the offset between the logical clock and the wall clock.
+
+  // "Redis8" means that replies, error texts and options follow Redis 8.8 and Valkey 9.1 instead of Redis 7.2.
+  kAclDatabases = 3,           // ACL rules can name databases, so a queued SELECT is checked.
+  kAclNewCommands = 3,         // ACL rules can name the commands whose records have this level or a later one.
+  kArrays = 3,                 // The array type is new.
+  kDeterministicKeyspace = 3,  // In a logged script, DBSIZE, KEYS, SCAN, RANDOMKEY and MEMORY USAGE are
+                               // deterministic, and OBJECT IDLETIME and OBJECT FREQ fail.
+  kFewerDatabases = 3,         // A cluster's first entry also lowers a node's number of databases to the cluster's.
+  kImportMode = 3,             // import-mode can be set, and pauses expiry.
+  kLrmEviction = 3,            // The LRM eviction policies can be set.
+  kMemoryBudget = 3,           // With maxmemory, scripts and open-ended writes are charged a memory budget.
+  kModules = 3,                // JSON documents, Bloom filters and search indexes are new.
+  kMovedFunctions = 3,         // FUNCTION RESTORE keeps a function that moves between two libraries.
+  kOneRandomDraw = 3,          // Random choices with repetition take one number from the entry's seed.
+  kPastExpiryDeletes = 3,      // SET and INCREX with an expiry time in the past only delete the key.
+  kPfmergeKeyAcl = 3,          // The key of a PFMERGE without sources needs permission.
+  kPoisonRecovery = 3,         // The cluster can skip a command that crashes nodes. Halted nodes fetch snapshots.
+  kPortableScriptNumbers = 3,  // The numbers of scripts are portable (scripting::PortableNumbers).
+  kRedis8Bitmaps = 3,          // Covers BITOP, BITCOUNT without an end, and checking a range before the key.
+  kRedis8Claim = 3,            // Covers the order, counts and replies of claims. Idle entries unblock a CLAIM.
+  kRedis8FieldExpiry = 3,      // HEXPIRE, HGETEX and the like take options in any order. HSETEX has NX and XX.
+  kRedis8Geo = 3,              // Covers BYPOLYGON, the digits of coordinates, and searches at the map's border.
+  kRedis8Increx = 3,           // Covers the options, errors and applied increment of INCREX.
+  kRedis8Introspection = 3,    // Covers COMMAND GETKEYS, OBJECT REFCOUNT and PFDEBUG SIMD.
+  kRedis8Payloads = 3,         // RESTORE accepts any version, no checksum and compact hashes. Zipmaps are strict.
+  kRedis8References = 3,       // Covers DELREF and ACKED, and the errors of XDELEX and XACKDEL.
+  kRedis8Scans = 3,            // Covers cursors, NOSCORES, and the patterns of KEYS and SCAN with too many stars.
+  kRedis8ScriptGlobals = 3,    // Scripts and newly loaded libraries get Redis 8's globals (scripting::Environment).
+  kRedis8Scripts = 3,          // Covers SCRIPT EXISTS, and WAIT, WAITAOF, DEBUG, SELECT and BLOCK in scripts.
+  kRedis8SortedSets = 3,       // Covers AGGREGATE COUNT, and score bounds beyond the range of a double.
+  kRedis8StreamIds = 3,        // XREAD accepts "+", and a sequence number may be written like "-0".
+  kRedis8StreamLag = 3,        // Covers the lag and the entries read of consumer groups.
+  kRedis8Strings = 3,          // Covers the conditions of SET and DELEX, and the count and events of MSETEX.
+  kReleasedEntries = 3,        // A stream stores the entries that XNACK has released, and XINFO counts them.
+  kSeparateIdLimits = 3,       // CLIENT ONCE ids from a fast clock do not push out current ids.
+  kShards = 3,                 // Groups can be shards of one cluster (docs/internals/shards.md).
+  kSnapshotWindow = 3,         // A node keeps a piece of a snapshot that arrives while it stores another.
+  kSourceExemptions = 3,       // The source of REPLICAOF is exempt from some checks (Context::from_source).
+  kSourceFailureCount = 3,     // That source's commands that fail are counted (replicated.h).
+  kStreamProducers = 3,        // A stream stores its producers' messages, and XINFO reports them.
+  kStrictScriptBudget = 3,     // The budgets of scripts are strict (scripting::Budget).
+  kTransientMemoryLimit = 3,   // With maxmemory, replies that repeat values are bounded.
+
+  kAclClusterCommands = 4,     // ACL rules can name CLUSTER BOOTSTRAP, CLUSTER DRAIN and CLUSTER RECOVER.
+  kBloomOffsetError = 4,       // BF.LOADCHUNK reports an iterator that equals its chunk's size as a bad offset.
+  kContentSizes = 4,           // Nominal sizes use Object::content_bytes, also for MEMORY USAGE in a logged script.
+  kDrain = 4,                  // A node can be drained with CLUSTER DRAIN.
+  kDropOnlyIndexedKeys = 4,    // FT.DROPINDEX DD and FT.DROP keep the keys that Redis would not have indexed.
+  kExactJsonIntegers = 4,      // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail.
+  kHashedRequirepass = 4,      // requirepass is logged and stored as a hash (password_hash.h).
+  kHnswGraphs = 4,             // An index that gets its first HNSW field is marked as having graphs.
+  kJsonDelEmptyRoot = 4,       // JSON.DEL deletes a key whose root it empties.
+  kJsonDrafts = 4,             // JSON.MSET and JSON.GET with many paths are charged other steps and working memory.
+  kJsonFormat = 4,             // JSON.GET and JSON.SET have the option FORMAT.
+  kLanguageOptions = 4,        // FT.CREATE and FT.ALTER accept LANGUAGE_FIELD and PHONETIC.
+  kLastingSkips = 4,           // A skipped command stays on record for as long as it is refused.
+  kNetGrowthBudget = 4,        // With maxmemory, scripts and transactions are charged their net growth and have an
+                               // extra margin, and eviction pays back an overdraft (memory_budget.h).
+  kOwnMath = 4,                // Subnormals, tonumber and close cases of Lua's math do not depend on the C library.
+  kOwnRegex = 4,               // ARGREP and JSONPath's =~ use server/regex, not RE2. ARGREP's steps are limited.
+  kPoisonReads = 4,            // Members tell each other of reads that crash nodes.
+  kProxyProofs = 4,            // A proxy port proves its identity to the nodes that it connects to.
+  kProxySessions = 4,          // Commands from a proxy port belong to sessions that store their replies.
+  kSharedSettings = 4,         // Node settings, and search options by CONFIG SET, can be stored for all nodes.
+  kSkipInitialScanCheck = 4,   // An index's keys cannot be dropped if SKIPINITIALSCAN may have skipped some.
+                               // FT.CREATE does not store that option if there is nothing to skip.
+  kUnlimitedSearchOption = 4,  // FT.CONFIG GET shows a negative value as "unlimited".
+  // The other features of this level concern shards (docs/internals/shards.md).
+  kAllValuesInParts = 4,     // All types of values move in parts, and so do the groups of a stream.
+  kConfirmedCounts = 4,      // A further round confirms a count of the keys of all shards.
+  kCrossShardSkips = 4,      // A skipped step's request is refused. Only an operator skips a committed part.
+  kDeepSplitReplies = 4,     // The reply to a part may be nested more than 32 levels deep.
+  kDefinitionLocks = 4,      // A lock on definitions blocks no slot. A move withholds locked definitions.
+  kHomeShardChannels = 4,    // The home shard gets the messages of shard channels, and counts receivers.
+  kIdentityReports = 4,      // Members send each other identity reports (identity_check.h).
+  kMixedForm = 4,            // The mixed form fetches excerpts of values, and reads are divided among the owners.
+  kOlderShardNotice = 4,     // A leader tells its followers while another shard is below this level.
+  kOneShiftPerMove = 4,      // A move uses one shift for all expiry times.
+  kParticipantVotes = 4,     // Participants vote, and may keep a CLIENT ONCE id and its reply. Borrowed keys keep
+                             // their expiry times, and a part runs at the time of its commit or lock.
+                             // Gathered requests can be undone.
+  kReconciledCopies = 4,     // A copy of a shard can be reconciled with the slots that have moved since.
+  kRehearsingLocks = 4,      // A locked key does not expire. A participant rehearses scripts in the Lock entry.
+  kRelays = 4,               // Nodes relay messages between shards.
+  kScriptsSeeAllShards = 4,  // Proxied and cross-shard scripts are undone whole, and call no command for all keys.
+  kShardHttpPorts = 4,       // A leader tells its followers the HTTP ports of the other shards' nodes.
+  kShardSearchPlans = 4,     // Searches gather statistics from all shards, and FT.AGGREGATE is divided otherwise.
+  kSplitScripts = 4,         // Scripts run in split parts.
+  kStuckLocks = 4,           // Lock requests and reads of the whole keyspace do not wait for a stuck lock.
+
   // This level is not released, so changes to stored results belong here.
-  kFifthLevel = 5,
+  kCachedProxyScripts = 5,    // A proxied client's EVAL enters the replicated cache even if the script only reads.
+  kExactWatch = 5,            // EXEC tells apart keys in one place of the WATCH table, or fails (ChangeHistory).
+  kInheritedReplies = 5,      // A coordinator logs the participants' replies to an attempt of an earlier term.
+  kJsonRepeatedPath = 5,      // JSON.GET with one path given twice replies with an object.
+  kJsonRootOperandOnce = 5,   // A JSONPath filter evaluates an operand that begins with `$` once, in fewer steps.
+  kRestoreDropsSettings = 5,  // A restore removes the node settings that the old cluster has stored for all nodes.
+  kSessionReplyBudget = 5,    // The replies of sessions are charged to a budget. A request is deferred if that is
+                              // used up, or if it is a read that is not short (short_reads.h).
+  kStandaloneProxy = 5,       // Nodes accept a standalone proxy.
+  kTokenOffset = 5,           // A group that replaces another adds an offset to its fencing tokens.
 };
-inline constexpr std::uint8_t kNewestLevel = kFifthLevel;
 
-}  // namespace redraft::commands
+[[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {
+  return static_cast<std::uint8_t>(feature);
+}
+[[nodiscard]] constexpr bool has(Feature feature, std::uint64_t level) {
+  return level >= first_level_with(feature);
+}
+
+namespace commands {
+// The levels as data, for the records of commands.
+enum FeatureLevel : std::uint8_t { kFirstLevel = 1, kSecondLevel, kThirdLevel, kFourthLevel, kFifthLevel };
+inline constexpr std::uint8_t kNewestLevel = kFifthLevel;
+}  // namespace commands
+
+}  // namespace redraft
