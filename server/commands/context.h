@@ -157,6 +157,7 @@ class Context {
   bool blocked = false;
   std::uint64_t block_timeout_ms = 0;
 
+  [[nodiscard]] bool has(Feature feature) const { return redraft::has(feature, level); }
   [[nodiscard]] std::size_t argument_count() const { return arguments.size(); }
   [[nodiscard]] std::string_view argument(std::size_t i) const { return arguments[i]; }
 

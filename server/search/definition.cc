@@ -328,7 +328,7 @@ std::optional<std::size_t> Definition::find_field(std::string_view attribute) co
   return std::nullopt;
 }
 
-bool Definition::needs_fourth_level() const {
+bool Definition::has_language_options() const {
   return language_field || std::ranges::any_of(fields, [](const Field& field) { return !field.phonetic.empty(); });
 }
 

@@ -84,8 +84,8 @@ struct Definition {
   }
   // Returns the position in `fields` of the field with this attribute name.
   [[nodiscard]] std::optional<std::size_t> find_field(std::string_view attribute) const;
-  // Returns true if a release before feature level 4 could not parse the definition.
-  [[nodiscard]] bool needs_fourth_level() const;
+  // Returns true if the definition uses LANGUAGE_FIELD or PHONETIC.
+  [[nodiscard]] bool has_language_options() const;
 };
 
 // `arguments` are the whole command, beginning with FT.CREATE or FT.ALTER. Errors are complete error lines.

@@ -164,15 +164,13 @@ void delete_records(store::Store& store, std::string_view prefix) {
 
 using RegistryRecords = std::map<std::string_view, std::string_view>;
 
-bool fits_level(const Definition& definition, unsigned level) {
-  return level >= 4 || !definition.needs_fourth_level();
-}
-
-bool is_valid_record(const RegistryRecords& records, unsigned level, std::string_view record, std::string_view value) {
+bool is_valid_record(const RegistryRecords& records, bool language_options, std::string_view record,
+                     std::string_view value) {
   if (record.starts_with(kAliasRecord)) return records.contains(index_record(value));
   if (record.starts_with(kOptionRecord)) return plan_option(record.substr(kOptionRecord.size()), value).ok();
   const Result<Definition> definition = decode_definition(value);
-  return definition && index_record(definition->name) == record && fits_level(*definition, level);
+  return definition && index_record(definition->name) == record &&
+         (language_options || !definition->has_language_options());
 }
 
 }  // namespace
@@ -250,13 +248,13 @@ Status change_registry(store::Store& store, Arguments command, Hnsw hnsw) {
   return Done{};
 }
 
-Status check_level(const store::Store& store, Arguments command, unsigned level) {
+Status check_language_options(const store::Store& store, Arguments command, bool allowed) {
   const bool alters = is_registry_word(command[0], "FT.ALTER");
   if (command.size() < 2 || (!alters && !is_registry_word(command[0], "FT.CREATE"))) return Done{};
   Result<Definition> definition =
       alters ? load_definition(store, resolve_index(store, command[1]).value_or("")) : parse_create(command);
   if (alters && definition) definition = apply_alter(*definition, command);
-  if (!definition || fits_level(*definition, level)) return Done{};
+  if (!definition || allowed || !definition->has_language_options()) return Done{};
   return registry_error("ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes");
 }
 
@@ -283,7 +281,7 @@ std::string encode_registry(const store::Store& store) {
   return to.take();
 }
 
-Status replace_registry(store::Store& store, std::string_view bytes) {
+Status replace_registry(store::Store& store, std::string_view bytes, bool language_options) {
   store::Decoder from(bytes);
   RegistryRecords records;
   while (from.more()) {
@@ -291,7 +289,7 @@ Status replace_registry(store::Store& store, std::string_view bytes) {
     records[record] = from.bytes();
   }
   const auto is_valid = [&](const auto& record) {
-    return is_valid_record(records, store.feature_level(), record.first, record.second);
+    return is_valid_record(records, language_options, record.first, record.second);
   };
   if (!from.done() || !std::ranges::all_of(records, is_valid)) {
     return Error{ErrorCode::kCorrupt, "ERR The registry of search indexes is malformed"};

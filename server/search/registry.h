@@ -45,10 +45,11 @@ void for_each_index(const store::Store& store,
 // Fails for a command that would delete the documents of an index with SKIPINITIALSCAN. Redis keeps the keys that have
 // not changed since such an index was created, and the store does not know which those are.
 [[nodiscard]] Status check_documents_known(const store::Store& store, std::span<const std::string_view> command);
-// Refuses an FT.CREATE or FT.ALTER with an option that a cluster at this feature level does not have.
-[[nodiscard]] Status check_level(const store::Store& store, std::span<const std::string_view> command, unsigned level);
+// Refuses an FT.CREATE or FT.ALTER with LANGUAGE_FIELD or PHONETIC, unless those are `allowed`.
+[[nodiscard]] Status check_language_options(const store::Store& store, std::span<const std::string_view> command,
+                                            bool allowed);
 
-// How an index that gets its first HNSW field answers KNN queries. Below feature level 4, every index is exact.
+// How an index that gets its first HNSW field answers KNN queries. Without kHnswGraphs, every index is exact.
 enum class Hnsw : bool { kExact, kGraph };
 
 // `command` is a whole FT.CREATE, FT.ALTER, FT.DROP, FT.DROPINDEX, FT.CONFIG SET or a command for aliases.
@@ -65,6 +66,7 @@ void drop_indexes(store::Store& store);
 // The whole registry as bytes, which are empty for an empty registry. Equal registries have equal bytes.
 [[nodiscard]] std::string encode_registry(const store::Store& store);
 // Replaces the registry. An index whose definition stays the same is not rebuilt. Malformed bytes change nothing.
-[[nodiscard]] Status replace_registry(store::Store& store, std::string_view bytes);
+// Without `language_options`, a definition with LANGUAGE_FIELD or PHONETIC is malformed.
+[[nodiscard]] Status replace_registry(store::Store& store, std::string_view bytes, bool language_options = true);
 
 }  // namespace redraft::search

@@ -26,10 +26,10 @@ Status check_search_database(std::uint32_t db, const Command& command) {
 
 constexpr std::size_t kScannedKeysPerBreath = 256;
 
-// Deletes the keys that the index holds, in the same order on every node. Below the fourth feature level, those are all
+// Deletes the keys that the index holds, in the same order on every node. Without kDropOnlyIndexedKeys, those are all
 // keys of its type and prefixes that pass its filter.
 void delete_covered_keys(Context& context, const search::Definition& definition, const search::KeyRules& rules) {
-  const bool as_in_redis = context.level >= kFourthLevel;
+  const bool as_in_redis = context.has(Feature::kDropOnlyIndexedKeys);
   const auto by = as_in_redis ? search::KeyRules::Rules::kRedis : search::KeyRules::Rules::kLegacy;
   const search::SchemaCheck schema(definition);
   store::Steps steps(context.breather);
@@ -75,7 +75,8 @@ bool covers_no_key(Context& context, const search::Definition& definition) {
 // Returns the FT.CREATE that is being applied without its SKIPINITIALSCAN, if there is nothing to skip. The index can
 // then be dropped with its documents. Shards keep the option, because all of them must store the same definition.
 std::optional<std::vector<std::string>> create_without_skip(Context& context) {
-  if (context.command->id != CommandId::kFtCreate || context.level < kFourthLevel || context.store.shards().active()) {
+  if (context.command->id != CommandId::kFtCreate || !context.has(Feature::kSkipInitialScanCheck) ||
+      context.store.shards().active()) {
     return std::nullopt;
   }
   Result<search::Definition> definition = search::parse_create(context.arguments);
@@ -86,9 +87,9 @@ std::optional<std::vector<std::string>> create_without_skip(Context& context) {
 
 // Changes the registry and replies. Returns false if the reply is an error.
 bool apply_index_change(Context& context, search::Arguments command) {
-  Status status = search::check_level(context.store, command, context.level);
+  Status status = search::check_language_options(context.store, command, context.has(Feature::kLanguageOptions));
   if (status) status = check_search_database(context.db, *context.command);
-  const search::Hnsw hnsw = context.level >= kFourthLevel ? search::Hnsw::kGraph : search::Hnsw::kExact;
+  const search::Hnsw hnsw = context.has(Feature::kHnswGraphs) ? search::Hnsw::kGraph : search::Hnsw::kExact;
   if (status) status = search::change_registry(context.store, command, hnsw);
   if (!status) {
     context.reply.error(status.error().message);
@@ -105,7 +106,7 @@ Status check_index_change(const store::Store& store, std::uint8_t level, std::ui
                           std::span<const std::string_view> arguments) {
   Status status = check_search_database(db, command);
   if (status) status = search::check_change(store, arguments);
-  if (status) status = search::check_level(store, arguments, level);
+  if (status) status = search::check_language_options(store, arguments, has(Feature::kLanguageOptions, level));
   return status ? search::check_documents_known(store, arguments) : status;
 }
 
@@ -125,7 +126,7 @@ void ft_change(Context& context) {
 void ft_dropindex(Context& context) {
   const std::optional<std::string> name = search::resolve_index(context.store, context.argument(1));
   if (!name || !search::drops_documents(context.arguments)) return ft_change(context);
-  if (context.level >= kFourthLevel) {
+  if (context.has(Feature::kSkipInitialScanCheck)) {
     const Status known = search::check_documents_known(context.store, context.arguments);
     // The source of REPLICAOF also sends a deletion for each key that it has deleted.
     if (!known) return context.from_source ? ft_change(context) : context.reply.error(known.error().message);

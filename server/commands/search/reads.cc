@@ -111,7 +111,8 @@ void ft_config_get(Context& context) {
     if (!context.reply.resp3()) context.reply.array(2);
     context.reply.bulk(option.name);
     const std::int64_t value = search::option_value(context.store, option);
-    const std::string_view word = value < 0 && context.level >= kFourthLevel ? "unlimited" : option.only_word;
+    const std::string_view word =
+        value < 0 && context.has(Feature::kUnlimitedSearchOption) ? "unlimited" : option.only_word;
     word.empty() ? context.reply.bulk_integer(value) : context.reply.bulk(word);
     ++count;
   }

@@ -95,7 +95,7 @@ class StateMachine {
   void run_permitted_command(commands::Context& context);
   // Returns whether any key in `seen`, the first argument of a logged EXEC, may have changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
-  // Returns whether one has changed. An entry below feature level 5 takes every key that may have changed for changed.
+  // Returns whether one has changed. An entry without kExactWatch takes every key that may have changed for changed.
   [[nodiscard]] store::Change check_watched(const commands::Context& context, std::string_view seen) const;
 
   // Looks up a CLIENT ONCE id in the applied state. `answer` is filled in if the id's command has run.
@@ -131,6 +131,7 @@ class StateMachine {
   [[nodiscard]] std::uint8_t applied_level() const {
     return store_ == nullptr ? std::uint8_t{commands::kFirstLevel} : store_->feature_level();
   }
+  [[nodiscard]] bool has(Feature feature) const { return redraft::has(feature, applied_level()); }
   // Returns how many commands of the current entry have been applied, or ReadPlace::kWhole between two entries.
   [[nodiscard]] std::uint64_t applied_commands() const { return applied_commands_; }
   [[nodiscard]] raft::LogIndex log_end() const { return log_end_; }

@@ -100,10 +100,10 @@ std::optional<CallReply> IndexChanges::begin_attempt(Change& change) {
   const std::vector<ShardId> shards = calls_.network().shards();
   unsigned level = commands::kNewestLevel;
   for (const ShardId shard : shards) level = std::min(level, calls_.network().level_of(shard));
-  if (const Status fits = search::check_level(store, words, level); !fits)
-    return CallReply::failed(fits.error().message);
-  // Below level 4, only a lock on all keys keeps a move from undoing the change at its target.
-  const bool locks_keys = search::drops_documents(words) || level < commands::kFourthLevel ||
+  const Status fits = search::check_language_options(store, words, has(Feature::kLanguageOptions, level));
+  if (!fits) return CallReply::failed(fits.error().message);
+  // Without kDefinitionLocks, only a lock on all keys keeps a move from undoing the change at its target.
+  const bool locks_keys = search::drops_documents(words) || !has(Feature::kDefinitionLocks, level) ||
                           planted::is(planted::Bug::kDefinitionsLockKeys);
   const LockScope scope = locks_keys ? LockScope::kWholeShard : LockScope::kScripts;
   change.attempt = protocol_.attempts().begin(kNoSession, shard_locks(shards, scope));

@@ -194,7 +194,8 @@ void adopt_catalog(commands::Context& context, commands::AclUsers& users, Replie
     if (auto scripts = decode_catalog_scripts(catalog->scripts)) {
       store.scripts() = *std::move(scripts);
       // If this release cannot read the definitions, searches report that the shards disagree once it has slots.
-      static_cast<void>(search::replace_registry(store, catalog->indexes));
+      static_cast<void>(
+          search::replace_registry(store, catalog->indexes, has(Feature::kLanguageOptions, store.feature_level())));
     }
   } else if (home_shard(store.shards()) == store.shards().self) {
     return;  // a late copy from the previous home

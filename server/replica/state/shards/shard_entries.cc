@@ -56,9 +56,8 @@ bool ShardEntries::admit(commands::Context& context, commands::CommandId id) {
                                                                 : "TRYAGAIN This shard has just joined other shards");
     return false;
   }
-  // From level 4 on, only the gate decides for which locks a read of the whole keyspace waits.
-  const RequestKeys::Verdict verdict =
-      keys_.check(shards(), context.level < commands::kFourthLevel ? context.index : 0);
+  // With kStuckLocks, only the gate decides for which locks a read of the whole keyspace waits.
+  const RequestKeys::Verdict verdict = keys_.check(shards(), context.has(Feature::kStuckLocks) ? 0 : context.index);
   if (verdict == RequestKeys::Verdict::kLocked) context.reply.error(kLockedError);
   if (verdict == RequestKeys::Verdict::kForeign)
     replies_.redirect_to_slot(context.origin, keys_.first()->slot, context.reply);
@@ -140,7 +139,7 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };
   if (!std::ranges::all_of(step.keys, is_served) || !shards().slots.serves_all(step.slots))
     return StepOutcome::kForeign;
-  if (context.level >= commands::kFourthLevel && step.scope == LockScope::kKeys) {
+  if (context.has(Feature::kRehearsingLocks) && step.scope == LockScope::kKeys) {
     const std::string part = step.conditions().value_or(LockConditions()).rehearsal;
     // The decision depends on the present state of the keys, so the part must not find them expired.
     if (step.fetch || !step.probes.empty() || !part.empty()) wanted.clock_ms = context.store.clock_ms();
@@ -278,7 +277,7 @@ Status ShardEntries::adopt_slots(const PartWork& work, const store::Lock& lock) 
   // searches fail, but lose no slots.
   if (shards().slots.served().empty() && !shards().locks.blocks_any() &&
       !has_wider_lock(shards().locks, state_.applied().value)) {
-    static_cast<void>(search::replace_registry(*state_.store(), work.values));
+    static_cast<void>(search::replace_registry(*state_.store(), work.values, state_.has(Feature::kLanguageOptions)));
   }
   if (work.extension.given && !planted::is(planted::Bug::kExpiryEventTwice)) {
     state_.store()->drop_staged_until(lock.slots, work.extension.expired_until_ms);
@@ -311,7 +310,7 @@ StepOutcome ShardEntries::hand_over(commands::Context& context, const ShardStep&
                       .expired_until_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(until_ms, 0))};
   }
   // The target may already have applied the change for which the definitions are locked here.
-  if (context.level >= commands::kFourthLevel && has_wider_lock(shards().locks, context.index)) {
+  if (context.has(Feature::kDefinitionLocks) && has_wider_lock(shards().locks, context.index)) {
     work.values = kWithheldDefinitions;
   }
   for (const std::uint32_t slot : slots.slots()) work.epochs.push_back(shards().slots.at(slot).epoch);
