@@ -39,19 +39,19 @@ const Command* command_named(std::string_view name) {
 
 // Whether a rule such as "+name" or "-@category" names only commands that the releases before level 3 lack. Those
 // releases accept the names of level 2 in entries of any level.
-bool names_third_level_commands(std::string_view rule) {
+bool names_new_commands(std::string_view rule) {
   if (!rule.starts_with('+') && !rule.starts_with('-')) return false;
   rule.remove_prefix(1);
   if (!rule.starts_with('@')) {
     const Command* command = command_named(rule);
     if (command == nullptr) command = command_named(rule.substr(0, rule.rfind('|')));
-    return command != nullptr && command->level >= kThirdLevel;
+    return command != nullptr && has(Feature::kAclNewCommands, command->level);
   }
   const std::uint32_t mask = acl_category(rule.substr(1));
   bool any = false;
   for (const Command& command : all_commands()) {
     if ((command.categories & mask) == 0) continue;
-    if (command.level < kThirdLevel) return false;
+    if (!has(Feature::kAclNewCommands, command.level)) return false;
     any = true;
   }
   return any;
@@ -59,7 +59,7 @@ bool names_third_level_commands(std::string_view rule) {
 
 // Whether a rule names a command that the releases before level 4 lack. Nodes without a cluster or a quorum run some of
 // these commands, so their records have no level.
-bool names_fourth_level_command(std::string_view rule) {
+bool names_new_cluster_command(std::string_view rule) {
   const Command* command = rule.starts_with('+') || rule.starts_with('-') ? command_named(rule.substr(1)) : nullptr;
   return command != nullptr && command->id >= CommandId::kClusterBootstrap;
 }
@@ -75,10 +75,11 @@ std::uint32_t acl_category(std::string_view name) {
 
 Status AclSelector::apply(std::string_view rule, std::uint8_t level) {
   const auto is = [rule](std::string_view word) { return equals_ignoring_case(rule, word); };
-  if (level < kThirdLevel && names_third_level_commands(rule)) return invalid(kUnknownName);
-  if (level < kFourthLevel && names_fourth_level_command(rule)) return invalid(kUnknownName);
-  if (level >= kThirdLevel && equals_ignoring_case(rule.substr(0, 3), "db=")) return set_databases(rule.substr(3));
-  if (level >= kThirdLevel && (is("alldbs") || is("resetdbs"))) {
+  if (!has(Feature::kAclNewCommands, level) && names_new_commands(rule)) return invalid(kUnknownName);
+  if (!has(Feature::kAclClusterCommands, level) && names_new_cluster_command(rule)) return invalid(kUnknownName);
+  if (has(Feature::kAclDatabases, level) && equals_ignoring_case(rule.substr(0, 3), "db="))
+    return set_databases(rule.substr(3));
+  if (has(Feature::kAclDatabases, level) && (is("alldbs") || is("resetdbs"))) {
     all_databases = is("alldbs");
     databases.clear();
   } else if (is("allkeys") || rule == "~*") {

@@ -48,7 +48,7 @@ std::optional<std::uint32_t> db_argument(Context& context, std::size_t i, std::s
 
 std::optional<std::uint64_t> cursor_argument(Context& context, std::size_t i) {
   std::string_view text = context.argument(i);
-  if (context.level >= kThirdLevel) {
+  if (context.has(Feature::kRedis8Scans)) {
     // Redis refuses a negative integer in canonical form, and passes everything else to strtoull.
     if (resp::parse_int64(text).value_or(0) < 0) text = {};
     text.remove_prefix(std::min(text.find_first_not_of(" \t\n\v\f\r"), text.size()));

@@ -36,7 +36,7 @@ inline constexpr std::int64_t kInt64Min = std::numeric_limits<std::int64_t>::min
                                                             std::string_view error = kNotPositive);
 // A database's number that exists; `error` replaces the text for what is no number of 32 bits.
 [[nodiscard]] std::optional<std::uint32_t> db_argument(Context& context, std::size_t i, std::string_view error = {});
-// A cursor as strtoul reads it. Below kThirdLevel, "-1" wraps around and the empty string is 0.
+// A cursor as strtoul reads it. Without kRedis8Scans, "-1" wraps around and the empty string is 0.
 [[nodiscard]] std::optional<std::uint64_t> cursor_argument(Context& context, std::size_t i);
 
 // A number in an entry that a node made itself: kEvict and the like. There it is one.

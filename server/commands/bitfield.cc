@@ -28,7 +28,7 @@ struct FieldType {
     return static_cast<std::uint64_t>(static_cast<std::int64_t>(word << spare) >> spare);
   }
   [[nodiscard]] std::int64_t signed_max(std::uint8_t level) const {
-    if (bits == 1) return level >= kSecondLevel ? 0 : -1;
+    if (bits == 1) return has(Feature::kOneBitSignedField, level) ? 0 : -1;
     return static_cast<std::int64_t>(~std::uint64_t{0} >> (65 - bits));
   }
   [[nodiscard]] std::uint64_t unsigned_max() const { return ~std::uint64_t{0} >> (64 - bits); }

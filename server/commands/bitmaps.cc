@@ -52,7 +52,8 @@ bool read_range_unit(Context& context, std::size_t i, RangeArguments& range) {
 // A start without an end is Valkey's form.
 std::optional<RangeArguments> bitcount_range(Context& context) {
   const std::size_t count = context.argument_count();
-  if (count > 5 || (count == 3 && context.level < kThirdLevel)) return answer_syntax_error(context), std::nullopt;
+  if (count > 5 || (count == 3 && !context.has(Feature::kRedis8Bitmaps)))
+    return answer_syntax_error(context), std::nullopt;
   RangeArguments range;
   if (count > 2 && !read_range_bound(context, 2, range.start)) return std::nullopt;
   if (count > 3 && !read_range_bound(context, 3, range.end)) return std::nullopt;
@@ -221,8 +222,7 @@ void getbit(Context& context) {
 
 void bitcount(Context& context) {
   StringText text;
-  // Below kThirdLevel, the key is checked before the range, as in Redis 7.2.
-  const bool key_first = context.level < kThirdLevel;
+  const bool key_first = !context.has(Feature::kRedis8Bitmaps);
   if (key_first && !text.find_or_answer(context, context.argument(1))) return;
   if (key_first && !text.present()) return context.reply.integer(0);
   const std::optional<RangeArguments> parsed = bitcount_range(context);
@@ -239,8 +239,7 @@ void bitpos(Context& context) {
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return context.reply.error("ERR The bit argument must be 1 or 0.");
   StringText text;
-  // Below kThirdLevel, the key is checked before the range, as in Redis 7.2.
-  const bool key_first = context.level < kThirdLevel;
+  const bool key_first = !context.has(Feature::kRedis8Bitmaps);
   if (key_first && !text.find_or_answer(context, context.argument(1))) return;
   const std::optional<RangeArguments> parsed = key_first && !text.present() ? RangeArguments() : bitpos_range(context);
   if (!parsed || (!key_first && !text.find_or_answer(context, context.argument(1)))) return;

@@ -32,7 +32,7 @@ std::optional<Operation> operation_argument(Context& context) {
   if (option_is(context, 1, "or")) return Operation::kOr;
   if (option_is(context, 1, "xor")) return Operation::kXor;
   if (option_is(context, 1, "not")) return Operation::kNot;
-  if (context.level >= kThirdLevel) {
+  if (context.has(Feature::kRedis8Bitmaps)) {
     if (option_is(context, 1, "diff")) return Operation::kDiff;
     if (option_is(context, 1, "diff1")) return Operation::kDiff1;
     if (option_is(context, 1, "andor")) return Operation::kAndOr;

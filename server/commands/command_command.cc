@@ -456,7 +456,7 @@ bool never_returns_value(const Command& command, Arguments arguments) {
 void answer_getkeys(Arguments arguments, bool with_flags, std::uint8_t level, resp::Writer& reply) {
   const Command* command = find_command(arguments);
   if (command == nullptr) return reply.error("ERR Invalid command specified");
-  if (level >= kThirdLevel ? !has_real_keys(*command) : docs_of(*command).keys.empty()) {
+  if (has(Feature::kRedis8Introspection, level) ? !has_real_keys(*command) : docs_of(*command).keys.empty()) {
     return reply.error("ERR The command has no key arguments");
   }
   if (!arity_fits(*command, arguments.size())) {
@@ -467,7 +467,8 @@ void answer_getkeys(Arguments arguments, bool with_flags, std::uint8_t level, re
     if (command->is(kNoMandatoryKeys)) return reply.array(0);
     return reply.error("ERR Invalid arguments specified for command");
   }
-  if (level >= kThirdLevel && never_returns_value(*command, arguments)) std::erase(keys.front().flags, "access");
+  if (has(Feature::kRedis8Introspection, level) && never_returns_value(*command, arguments))
+    std::erase(keys.front().flags, "access");
   reply.array(keys.size());
   for (const FoundKey& key : keys) {
     if (with_flags) reply.array(2);

@@ -34,7 +34,7 @@ bool may_change_without_touch(const Command& command) {
          command.id != CommandId::kXreadgroup;
 }
 
-[[gnu::noinline]] void run_at_earlier_level(Context& context) {
+[[gnu::noinline]] void run_with_legacy_subnormals(Context& context) {
   const resp::UncorrectedSubnormals as_released;
   context.command->handler(context);
 }
@@ -46,7 +46,7 @@ void run_alone(Context& context) {
   Effects* const effects = context.applying ? context.surroundings.effects() : nullptr;
   const std::size_t reply_begin = effects == nullptr ? 0 : context.reply.out().size();
   const std::uint64_t changes_before = context.store.change_count();
-  context.level >= kFourthLevel ? context.command->handler(context) : run_at_earlier_level(context);
+  context.has(Feature::kOwnMath) ? context.command->handler(context) : run_with_legacy_subnormals(context);
   if (may_change_without_touch(*context.command) && context.store.change_count() == changes_before) {
     context.store.count_change();
   }

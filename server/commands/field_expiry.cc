@@ -53,7 +53,8 @@ std::optional<std::span<const std::string_view>> fields_argument(Context& contex
 
 void answer_unknown_argument(Context& context, std::size_t i) {
   std::string_view argument = context.argument(i);
-  if (context.level >= kThirdLevel) argument = argument.substr(0, argument.find('\0'));  // Redis prints a C string
+  // Redis prints a C string.
+  if (context.has(Feature::kRedis8FieldExpiry)) argument = argument.substr(0, argument.find('\0'));
   context.reply.error("ERR unknown argument: " + std::string(argument));
 }
 
@@ -115,11 +116,11 @@ bool conditions_conflict(const ExpiryConditions& conditions) {
   return conditions.only_later && conditions.only_earlier;
 }
 
-// Parses the NX, XX, GT and LT conditions and returns the fields. Below kThirdLevel, there is at most one condition,
-// and it comes before FIELDS.
+// Parses the NX, XX, GT and LT conditions and returns the fields. Without kRedis8FieldExpiry, there is at most one
+// condition, and it comes before FIELDS.
 std::optional<std::span<const std::string_view>> conditions_and_fields(Context& context, ExpiryConditions& conditions) {
   constexpr std::string_view kBadNumber = "ERR Parameter `numFields` should be greater than 0";
-  if (context.level < kThirdLevel) {
+  if (!context.has(Feature::kRedis8FieldExpiry)) {
     return fields_argument(context, add_condition(context, 3, conditions) ? 4 : 3, kBadNumber);
   }
   const auto refuse = [&](std::string_view error) {

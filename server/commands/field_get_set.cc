@@ -49,7 +49,8 @@ class FieldAccessParser {
   FieldAccessParser(Context& context, Access access) : context_(context), sets_(access == Access::kSet) {}
 
   [[nodiscard]] std::optional<FieldAccessOptions> parse() {
-    if (!(sets_ || context_.level >= kThirdLevel ? parse_in_any_order() : parse_old_hgetex())) return std::nullopt;
+    const bool any_order = sets_ || context_.has(Feature::kRedis8FieldExpiry);
+    if (!(any_order ? parse_in_any_order() : legacy_parse_hgetex())) return std::nullopt;
     return options_;
   }
 
@@ -65,14 +66,14 @@ class FieldAccessParser {
       if (!parse_option()) return false;
     }
     if (!options_.fields.empty()) return true;
-    if (context_.level >= kThirdLevel) return fail(kMissingFields);
+    if (context_.has(Feature::kRedis8FieldExpiry)) return fail(kMissingFields);
     answer_wrong_arity(context_);
     return false;
   }
 
   // Parses the option at `at_` and leaves `at_` at the option's last argument.
   bool parse_option() {
-    if (is("fields")) return context_.level >= kThirdLevel ? parse_fields() : parse_old_pairs();
+    if (is("fields")) return context_.has(Feature::kRedis8FieldExpiry) ? parse_fields() : legacy_parse_pairs();
     const std::optional<TimeKind> time = time_option(context_, at_);
     if (time || is(sets_ ? "keepttl" : "persist")) return parse_expiry(time);
     if (sets_ && (is("fnx") || is("fxx"))) {
@@ -82,7 +83,7 @@ class FieldAccessParser {
       (is("fnx") ? options_.only_if_absent : options_.only_if_present) = true;
       return true;
     }
-    if (sets_ && context_.level >= kThirdLevel && (is("nx") || is("xx"))) {
+    if (sets_ && context_.has(Feature::kRedis8FieldExpiry) && (is("nx") || is("xx"))) {
       (is("nx") ? options_.only_new_key : options_.only_existing_key) = true;
       return !(options_.only_new_key && options_.only_existing_key) || fail(kSyntaxError);
     }
@@ -111,8 +112,8 @@ class FieldAccessParser {
     return fields.has_value();
   }
 
-  // Below kThirdLevel, the pairs of HSETEX must end the command.
-  bool parse_old_pairs() {
+  // Without kRedis8FieldExpiry, the pairs of HSETEX must end the command.
+  bool legacy_parse_pairs() {
     const std::size_t end = context_.argument_count();
     if (at_ + 3 >= end) return answer_wrong_arity(context_), false;
     const std::optional<std::int64_t> count = integer_in_range(context_, at_ + 1, 1, INT32_MAX, kInvalidCount);
@@ -123,8 +124,8 @@ class FieldAccessParser {
     return true;
   }
 
-  // Below kThirdLevel, HGETEX has at most one option, which comes before FIELDS.
-  bool parse_old_hgetex() {
+  // Without kRedis8FieldExpiry, HGETEX has at most one option, which comes before FIELDS.
+  bool legacy_parse_hgetex() {
     const std::optional<TimeKind> time = time_option(context_, at_);
     if (time || is("persist")) {
       if (!parse_expiry(time)) return false;

@@ -30,7 +30,7 @@ bool read_function_dump(std::string_view payload, std::vector<std::string>& code
                         std::uint64_t memory_max, std::uint8_t level) {
   // Level 1 accepts the same RDB versions as level 2.
   const Result<std::string_view> opened =
-      rdb::open_payload(payload, nullptr, std::max<std::uint8_t>(level, kSecondLevel));
+      rdb::open_payload(payload, nullptr, std::max(level, first_level_with(Feature::kRedis74Payloads)));
   if (!opened) {
     error = "DUMP payload version or checksum are wrong";
     return false;

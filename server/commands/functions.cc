@@ -111,7 +111,7 @@ class Loading {
   [[nodiscard]] const std::map<std::string, store::Library, std::less<>>& libraries() const { return libraries_; }
   void store() {
     // A function may move between two of the libraries, so all old versions go first.
-    if (context_.level >= kThirdLevel) {
+    if (context_.has(Feature::kMovedFunctions)) {
       for (const auto& [name, library] : libraries_) context_.store.scripts().remove_library(name);
     }
     for (auto& [name, library] : libraries_) context_.store.scripts().put_library(name, std::move(library));

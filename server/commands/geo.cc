@@ -78,7 +78,7 @@ void answer_distance(Context& context, double distance) {
 void answer_position(Context& context, const Position& position) {
   context.reply.array(2);
   for (const double coordinate : {position.longitude, position.latitude}) {
-    context.level >= kThirdLevel ? context.reply.number(coordinate) : context.reply.human_long_double(coordinate);
+    context.has(Feature::kRedis8Geo) ? context.reply.number(coordinate) : context.reply.human_long_double(coordinate);
   }
 }
 

@@ -160,7 +160,7 @@ QueryParser::Taken QueryParser::take_store() {
 QueryParser::Taken QueryParser::take_area() {
   // A polygon excludes a centre and the other shapes.
   const bool has_polygon = !query_.shape.vertices.empty();
-  if (word("bypolygon", 2) && context_.level >= kThirdLevel) {
+  if (word("bypolygon", 2) && context_.has(Feature::kRedis8Geo)) {
     return has_polygon || !(query_.has_centre || query_.has_shape) ? taken(take_polygon()) : Taken::kNo;
   }
   if (has_polygon) return Taken::kNo;

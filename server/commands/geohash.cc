@@ -171,8 +171,8 @@ std::vector<GeoCell> GeoShape::cells(std::uint8_t level) const {
     GeoCell cell = middle.neighbour(to_east, to_north);
     // Places on the east or north border of the map have an index beyond the last cell. Redis wraps only a coordinate
     // that changes, so a search from the border finds them.
-    if (to_east == 0 && level >= kThirdLevel) cell.longitude = middle.longitude;
-    if (to_north == 0 && level >= kThirdLevel) cell.latitude = middle.latitude;
+    if (to_east == 0 && has(Feature::kRedis8Geo, level)) cell.longitude = middle.longitude;
+    if (to_north == 0 && has(Feature::kRedis8Geo, level)) cell.latitude = middle.latitude;
     // On a map of few cells, opposite neighbours are one.
     if (cells.size() == 1 || cells.back() != cell) cells.push_back(cell);
   };

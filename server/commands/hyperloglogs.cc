@@ -181,7 +181,7 @@ void debug_dense(Context& context, std::string_view key, HyperLogLog& hll, bool 
 }  // namespace
 
 void pfdebug(Context& context) {
-  if (option_is(context, 1, "simd") && context.level >= kThirdLevel) {
+  if (option_is(context, 1, "simd") && context.has(Feature::kRedis8Introspection)) {
     // The reply tells whether vector instructions are in use. There is only the portable implementation here.
     const bool is_valid = option_is(context, 2, "on") || option_is(context, 2, "off");
     return is_valid ? context.reply.simple("disabled") : context.reply.error("ERR Argument must be ON or OFF");

@@ -62,9 +62,9 @@ bool take_number(const Context& context, std::size_t& i, IncreaseOptions& option
   return true;
 }
 
-// Parses the option at `i`. Below kThirdLevel, flags and expiry options may be repeated.
+// Parses the option at `i`.
 bool take_increase_option(const Context& context, std::size_t& i, IncreaseOptions& options) {
-  const bool may_repeat = context.level < kThirdLevel;
+  const bool may_repeat = !context.has(Feature::kRedis8Increx);
   if (option_is(context, i, "saturate")) return !std::exchange(options.saturate, true) || may_repeat;
   if (option_is(context, i, "enx")) return !std::exchange(options.only_without_deadline, true) || may_repeat;
   if (take_number(context, i, options)) return true;
@@ -84,11 +84,11 @@ std::optional<IncreaseOptions> parse_options(Context& context) {
     if (!take_increase_option(context, i, options) || (options.only_without_deadline && options.expiration.persist)) {
       return answer_syntax_error(context), std::nullopt;
     }
-    if (options.increment == i && context.level >= kThirdLevel && !check_increment(context, options)) {
+    if (options.increment == i && context.has(Feature::kRedis8Increx) && !check_increment(context, options)) {
       return std::nullopt;
     }
   }
-  if (context.level < kThirdLevel && !check_enx(context, options)) return std::nullopt;
+  if (!context.has(Feature::kRedis8Increx) && !check_enx(context, options)) return std::nullopt;
   return options;
 }
 
@@ -99,7 +99,7 @@ struct Integers {
   static constexpr std::string_view kNoNumber = kNotAnInteger;
   static constexpr std::string_view kBadBound = " is not an integer or out of range";
   static constexpr std::string_view kTooFar = "ERR applied increment would overflow";
-  static constexpr std::string_view kOldTooFar = "ERR increment or decrement would overflow";  // below kThirdLevel
+  static constexpr std::string_view kLegacyTooFar = "ERR increment or decrement would overflow";
   static constexpr std::string_view kEvent = "incrby";
 
   static std::optional<Number> parse(std::string_view text) { return resp::parse_int64(text); }
@@ -120,7 +120,7 @@ struct Floats {
   static constexpr std::string_view kNoNumber = kNotAFloat;
   static constexpr std::string_view kBadBound = " is not a valid float";
   static constexpr std::string_view kTooFar = "ERR applied increment would be Infinity";
-  static constexpr std::string_view kOldTooFar = "ERR increment would produce NaN or Infinity";  // below kThirdLevel
+  static constexpr std::string_view kLegacyTooFar = "ERR increment would produce NaN or Infinity";
   static constexpr std::string_view kEvent = "incrbyfloat";
 
   static std::optional<Number> parse(std::string_view text) { return resp::parse_long_double(text); }
@@ -140,7 +140,7 @@ void store(Context& context, const IncreaseOptions& options, std::optional<std::
   const std::uint64_t before_ms = present == nullptr ? 0 : present->deadline_ms();
   if (options.only_without_deadline && before_ms != 0) deadline_ms.reset();
   const bool due = deadline_ms && is_past(context, static_cast<std::int64_t>(*deadline_ms));
-  if (due && context.level >= kThirdLevel) {
+  if (due && context.has(Feature::kPastExpiryDeletes)) {
     delete_key(context, key);
     context.surroundings.count_expired_key();
     return;
@@ -163,7 +163,7 @@ void store(Context& context, const IncreaseOptions& options, std::optional<std::
 template <class Kind>
 void increase(Context& context, const IncreaseOptions& options) {
   using Number = typename Kind::Number;
-  const bool is_old = context.level < kThirdLevel;
+  const bool is_old = !context.has(Feature::kRedis8Increx);
   const auto number_at = [&](std::size_t i, Number otherwise) {
     const std::optional<Number> number = i == 0 ? std::optional(otherwise) : Kind::parse(context.argument(i));
     return is_old && number && Kind::is_infinite(*number) ? std::nullopt : number;
@@ -196,7 +196,7 @@ void increase(Context& context, const IncreaseOptions& options) {
   if (above || below) after = !options.saturate ? *before : above ? *upper : *lower;
   // Rounding can make the applied increment differ from the requested one even within the bounds.
   if ((above || below || !is_old) && (Kind::is_infinite(after) || !Kind::subtract(after, *before, applied))) {
-    return context.reply.error(is_old ? Kind::kOldTooFar : Kind::kTooFar);
+    return context.reply.error(is_old ? Kind::kLegacyTooFar : Kind::kTooFar);
   }
   if (options.saturate || !(above || below)) store(context, options, deadline_ms, Kind::to_text(after), Kind::kEvent);
   context.reply.array(2);

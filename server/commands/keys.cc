@@ -167,7 +167,7 @@ void keys(Context& context) {
   const std::string_view pattern = context.argument(1);
   const bool all = pattern == "*";
   store::Steps steps(context.breather);
-  if (context.level >= kThirdLevel && glob_has_too_many_stars(pattern, steps)) return context.reply.array(0);
+  if (context.has(Feature::kRedis8Scans) && glob_has_too_many_stars(pattern, steps)) return context.reply.array(0);
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
   const auto add = [&](const store::Key& key) {

@@ -38,7 +38,7 @@ class Breaths {
 // Whether the reply can influence replicated state and so must be the same on every node: a script in the log has
 // called the command.
 [[nodiscard]] inline bool reply_must_be_deterministic(const Context& context) {
-  return context.from_script && context.applying && context.level >= kThirdLevel;
+  return context.from_script && context.applying && context.has(Feature::kDeterministicKeyspace);
 }
 
 // Store::scan in the context's database, or Store::scan_sorted if the reply must be deterministic.

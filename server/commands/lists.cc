@@ -163,7 +163,7 @@ void linsert(Context& context) {
 }
 
 void lrem(Context& context) {
-  const std::int64_t least = context.level >= kSecondLevel ? kInt64Min : -kInt64Max;
+  const std::int64_t least = context.has(Feature::kLremSmallestCount) ? kInt64Min : -kInt64Max;
   const std::optional<std::int64_t> limit = integer_in_range(context, 2, least, kInt64Max);
   if (!limit) return;
   const std::string_view key = context.argument(1);

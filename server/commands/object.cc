@@ -1,7 +1,6 @@
 #include "server/commands/table/generic.h"
 
 #include <array>
-#include <limits>
 #include <optional>
 #include <string>
 
@@ -94,13 +93,13 @@ void object_encoding(Context& context) {
   if (key != nullptr) context.reply.bulk(key->encoding());
 }
 
-// Values are never shared. Below kThirdLevel, small integers have the count of Redis 7.2's shared objects.
+// Values are never shared. The legacy count of small integers is that of Redis 7.2's shared objects.
 void object_refcount(Context& context) {
   constexpr std::int64_t kSharedIntegers = 10000;
   const store::Key* key = find_object(context);
   if (key == nullptr) return;
   const bool shared = key->is_string() && key->is_integer() && key->integer() >= 0 && key->integer() < kSharedIntegers;
-  context.reply.integer(shared && context.level < kThirdLevel ? std::numeric_limits<std::int32_t>::max() : 1);
+  context.reply.integer(shared && !context.has(Feature::kRedis8Introspection) ? INT32_MAX : 1);
 }
 
 void object_idletime(Context& context) {

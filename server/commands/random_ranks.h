@@ -25,10 +25,11 @@ void choose_repeated(Context& context, std::uint64_t size, std::uint64_t count, 
   // Where the reply gets too large depends on the client's protocol, which only one node knows. So the draws of later
   // commands in the transaction must not depend on how many are made here.
   Random own = context.random;
-  Random& random = context.level >= kThirdLevel ? own : context.random;
-  if (context.level >= kThirdLevel) context.random = Random(context.random.next());
+  Random& random = context.has(Feature::kOneRandomDraw) ? own : context.random;
+  if (context.has(Feature::kOneRandomDraw)) context.random = Random(context.random.next());
   const std::uint64_t bytes_max = string_size_max(context);
-  if (context.level >= kSecondLevel && count > bytes_max / kShortest / replies) return context.reply.error(kTooLarge);
+  if (context.has(Feature::kEarlyRandomCountCheck) && count > bytes_max / kShortest / replies)
+    return context.reply.error(kTooLarge);
   const std::uint64_t bound_max = transient_max(context);
   if (bound_max != kNoTransientMax && count > bound_max / kShortest / replies) {
     return context.reply.error(kOverTransientMax);

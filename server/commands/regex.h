@@ -13,7 +13,7 @@ namespace redraft::commands {
 
 // A read changes nothing, so it gets the right result at every feature level.
 [[nodiscard]] inline regex::Engine regex_engine(const Context& context) {
-  return context.applying && context.level < kFourthLevel ? regex::Engine::kLegacy : regex::Engine::kMatcher;
+  return context.applying && !context.has(Feature::kOwnRegex) ? regex::Engine::kLegacy : regex::Engine::kMatcher;
 }
 
 // A regular expression in the syntax of ARGREP (regex_syntax.h), for one command. It matches bytes.

@@ -30,7 +30,8 @@ constexpr std::string_view kLeftOutOfData = "replicaof-left-out";
 constexpr std::string_view kLeftOutOfDump = "replicaof-left-out-of-dump";
 
 void set_left_out(store::Store& store, std::string_view name, const std::string& count) {
-  if (store.feature_level() >= kThirdLevel && store.setting(name).value_or("") != count) store.set_setting(name, count);
+  if (has(Feature::kSourceFailureCount, store.feature_level()) && store.setting(name).value_or("") != count)
+    store.set_setting(name, count);
 }
 
 void stage_key(Context& context) {

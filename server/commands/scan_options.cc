@@ -24,8 +24,8 @@ std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t firs
   options.steps = store::Steps(context.breather);
   for (std::size_t i = first; i < context.argument_count(); ++i) {
     const bool has_value = i + 1 < context.argument_count();
-    const bool no_values = option_is(context, i, "novalues") && context.level >= kSecondLevel;
-    if (no_values || (option_is(context, i, "noscores") && context.level >= kThirdLevel)) {
+    const bool no_values = option_is(context, i, "novalues") && context.has(Feature::kHscanNoValues);
+    if (no_values || (option_is(context, i, "noscores") && context.has(Feature::kRedis8Scans))) {
       if (context.command->name != (no_values ? "hscan" : "zscan")) {
         context.reply.error(no_values ? "ERR NOVALUES option can only be used in HSCAN"
                                       : "ERR NOSCORES option can only be used in ZSCAN");
@@ -54,7 +54,7 @@ std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t firs
     }
   }
   options.matches_nothing =
-      options.pattern && context.level >= kThirdLevel && glob_has_too_many_stars(*options.pattern, options.steps);
+      options.pattern && context.has(Feature::kRedis8Scans) && glob_has_too_many_stars(*options.pattern, options.steps);
   return options;
 }
 

@@ -35,7 +35,7 @@ std::optional<ScoreRange::Bound> ScoreRange::parse_bound(std::string_view text, 
     bound.score = *score;
     return bound;
   }
-  if (level >= kThirdLevel) {
+  if (has(Feature::kRedis8SortedSets, level)) {
     // A bound beyond the range of a double counts as infinite or as zero.
     const std::string terminated(text);
     char* end = nullptr;

@@ -46,7 +46,7 @@ void answer_wait_in_script(bool aof, std::span<const std::string_view> arguments
 
 bool is_forbidden_in_scripts(const Context& context, const Command& command) {
   if (!command.is(kNoScript) && command.id != CommandId::kWaitaof) return false;
-  if (context.level < kThirdLevel) return true;
+  if (!context.has(Feature::kRedis8Scripts)) return true;
   if (command.id == CommandId::kDebug) return context.store.setting_number(kScriptsMayDebug, 0) == 0;
   return command.id != CommandId::kWaitaof;
 }
@@ -111,7 +111,7 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
   if (std::string why = context_.surroundings.refusal(context_.user, db_, command, arguments); !why.empty()) {
     context_.surroundings.refused(db_, command, arguments);
     if (why.starts_with("NOPERM ")) why.erase(0, 7);
-    refusal_ = (context_.level >= kSecondLevel ? "-ERR" : "-NOPERM") + (" ACL failure in script: " + why);
+    refusal_ = (context_.has(Feature::kScriptAclErr) ? "-ERR" : "-NOPERM") + (" ACL failure in script: " + why);
     return refuse(refusal_);
   }
   if (const store::ShardState& shards = context_.store.shards(); shards.active()) {
@@ -201,7 +201,7 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
       return {};
     case CommandId::kWait:
     case CommandId::kWaitaof:
-      if (context_.level < kThirdLevel) break;
+      if (!context_.has(Feature::kRedis8Scripts)) break;
       answer_wait_in_script(command.id == CommandId::kWaitaof, arguments, reply);
       return {};
     case CommandId::kDebug:
@@ -218,9 +218,9 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
 
 Called ScriptCalls::select(std::string_view number, resp::Writer& reply) {
   const auto wanted = resp::parse_int64(number);
-  // From level 3 on, these errors are replies as in Redis, so that INFO counts a failed call.
+  // These errors are replies as in Redis, so that INFO counts a failed call.
   const auto fail = [&](std::string_view error) {
-    if (context_.level < kThirdLevel) return refuse(error);
+    if (!context_.has(Feature::kRedis8Scripts)) return refuse(error);
     reply.error(error.substr(1));
     return Called{};
   };

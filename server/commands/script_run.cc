@@ -37,7 +37,7 @@ scripting::Budget script_budget(const Context& context) {
     return std::max(context.store.setting_number(name, standard), context.from_source ? standard : 0);
   };
   return {limit("script-memory-max", usual.memory_bytes), limit("script-steps-max", usual.steps),
-          context.level >= kThirdLevel};
+          context.has(Feature::kStrictScriptBudget)};
 }
 
 ScriptHost& script_host(Context& context) {
@@ -74,7 +74,7 @@ bool run_script(Context& context, const ScriptRun& run) {
                                          .arguments = context.arguments.subspan(3 + run.keys),
                                          .budget = script_budget(context),
                                          .seed = context.random.next(),
-                                         .shortest_numbers = context.level >= kSecondLevel,
+                                         .shortest_numbers = context.has(Feature::kShortestScriptNumbers),
                                          .numbers = script_numbers(context.level)};
   scripting::Machine& machine = host.machine();
   const scripting::Ending ending = run.function ? machine.run_function(run.image, invocation, outside, context.reply)

@@ -48,16 +48,16 @@ class WatchedRun {
 bool run_script(Context& context, const ScriptRun& run);
 [[nodiscard]] scripting::Budget script_budget(const Context& context);
 [[nodiscard]] inline scripting::Numbers script_numbers(std::uint8_t level) {
-  if (level >= kFourthLevel) return scripting::Numbers::kOwnMath;
-  return level >= kThirdLevel ? scripting::Numbers::kPortable : scripting::Numbers::kNative;
+  if (has(Feature::kOwnMath, level)) return scripting::Numbers::kOwnMath;
+  return has(Feature::kPortableScriptNumbers, level) ? scripting::Numbers::kPortable : scripting::Numbers::kNative;
 }
 [[nodiscard]] inline scripting::Environment script_environment(std::uint8_t level) {
-  if (level >= kFourthLevel) return scripting::Environment::kRedis8OwnMath;
-  return level >= kThirdLevel ? scripting::Environment::kRedis8 : scripting::Environment::kRedis7;
+  if (has(Feature::kOwnMath, level)) return scripting::Environment::kRedis8OwnMath;
+  return has(Feature::kRedis8ScriptGlobals, level) ? scripting::Environment::kRedis8 : scripting::Environment::kRedis7;
 }
 [[nodiscard]] inline scripting::ShebangWords shebang_words(const Context& context) {
-  return context.level >= kSecondLevel ? scripting::ShebangWords::kAsInlineRequest
-                                       : scripting::ShebangWords::kBetweenBlanks;
+  return context.has(Feature::kInlineShebang) ? scripting::ShebangWords::kAsInlineRequest
+                                              : scripting::ShebangWords::kBetweenBlanks;
 }
 
 }  // namespace redraft::commands

@@ -128,7 +128,7 @@ void script_exists(Context& context) {
   context.reply.array(context.argument_count() - 2);
   for (std::size_t i = 2; i < context.argument_count(); ++i) {
     const std::string sha = digest_argument(context.argument(i));
-    const bool exists = (context.level >= kThirdLevel || sha == context.argument(i)) &&
+    const bool exists = (context.has(Feature::kRedis8Scripts) || sha == context.argument(i)) &&
                         (context.store.scripts().body(sha) != nullptr || script_host(context).find(sha) != nullptr);
     context.reply.integer(exists ? 1 : 0);
   }

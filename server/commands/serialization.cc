@@ -99,7 +99,7 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
   if (type >= rdb::kHashInValkey && rdb::version_of(payload) >= rdb::kVersionOfValkey) {
     if (type == rdb::kHashInValkey) {
       type = static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
-    } else if (context.level >= kThirdLevel) {
+    } else if (context.has(Feature::kRedis8Payloads)) {
       reader.fail();
     }
   }
@@ -108,7 +108,8 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
     context.reply.error(reader.out_of_memory() ? kOverBudget : "ERR Bad data format");
     return std::nullopt;
   }
-  if (type == static_cast<std::uint8_t>(rdb::ValueType::kStreamListpacks) && context.level >= kSecondLevel) {
+  if (type == static_cast<std::uint8_t>(rdb::ValueType::kStreamListpacks) &&
+      context.has(Feature::kRestoreStreamCounts)) {
     place_groups(static_cast<store::Stream&>(*loaded->object), context.level);
   }
   return std::move(*loaded);

@@ -33,7 +33,7 @@ bool take_deadline(const Context& context, std::size_t& i, SetOptions& options) 
 
 bool take_set_flag(const Context& context, std::size_t i, SetOptions& options) {
   // Redis accepts NX or XX after a comparison, although not before it. Both conditions must then hold.
-  const bool fits_condition = !options.condition.given() || context.level >= kThirdLevel;
+  const bool fits_condition = !options.condition.given() || context.has(Feature::kRedis8Strings);
   if (option_is(context, i, "nx")) {
     options.only_if_absent = true;
     return !options.only_if_present && fits_condition;
@@ -53,7 +53,8 @@ bool take_condition(const Context& context, std::size_t& i, SetOptions& options)
   const StringCondition::Kind kind = condition_kind(context, context.argument(i));
   if (kind == StringCondition::Kind::kNone || i + 1 >= context.argument_count()) return false;
   if (options.only_if_absent || options.only_if_present) return false;
-  if (options.condition.given() && (options.condition.kind != kind || context.level < kThirdLevel)) return false;
+  if (options.condition.given() && (options.condition.kind != kind || !context.has(Feature::kRedis8Strings)))
+    return false;
   options.condition = {kind, context.argument(++i)};
   return true;
 }
@@ -79,7 +80,7 @@ std::optional<SetOptions> parse_set_options(Context& context) {
     answer_syntax_error(context);
     return std::nullopt;
   }
-  if (context.level < kThirdLevel && !check_digest(context, options.condition)) return std::nullopt;
+  if (!context.has(Feature::kRedis8Strings) && !check_digest(context, options.condition)) return std::nullopt;
   return options;
 }
 

@@ -56,7 +56,7 @@ bool may_look_up(Context& context, std::string_view option, std::string_view pat
                         "slots.");
     return false;
   }
-  if ((context.applying && context.level < kSecondLevel) ||
+  if ((context.applying && !context.has(Feature::kSortPatternAcl)) ||
       context.surroundings.reads_every_key(context.user, context.db, *context.command, context.arguments)) {
     return true;
   }
@@ -317,7 +317,7 @@ void sort_key(Context& context, bool readonly) {
   const store::Key* const key = context.store.find(context.db, context.argument(1));
   if (key != nullptr && !can_be_sorted(*key)) return context.reply.error(kWrongType);
   // As in Redis: a set has no order of its own to keep, so a stored result, and a script's, is sorted by text.
-  const bool kept = options->store || (context.from_script && context.level >= kSecondLevel);
+  const bool kept = options->store || (context.from_script && context.has(Feature::kScriptsSortSets));
   if (key != nullptr && key->type() == store::Type::kSet && !options->sorts() && kept) {
     options->by.reset();
     options->by_text = true;

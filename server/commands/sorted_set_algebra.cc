@@ -118,7 +118,7 @@ bool take_aggregate(Context& context, std::size_t i, AlgebraQuery& query) {
     query.aggregate = Aggregate::kMin;
   } else if (option_is(context, i, "max")) {
     query.aggregate = Aggregate::kMax;
-  } else if (option_is(context, i, "count") && context.level >= kThirdLevel) {
+  } else if (option_is(context, i, "count") && context.has(Feature::kRedis8SortedSets)) {
     query.aggregate = Aggregate::kCount;
   } else {
     answer_syntax_error(context);

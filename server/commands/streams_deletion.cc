@@ -76,7 +76,7 @@ class Deletion {
 
  private:
   [[nodiscard]] bool is_referenced(StreamId id) const {
-    if (context_.level >= kThirdLevel) return is_needed(stream_, id);
+    if (context_.has(Feature::kRedis8References)) return is_needed(stream_, id);
     // Feature level 2 keeps the entries of a stream without groups, unless the source of REPLICAOF deleted them.
     return stream_.contains(id) && ((stream_.groups().empty() && !context_.from_source) || is_needed(stream_, id));
   }
@@ -106,14 +106,14 @@ bool read_ids(Context& context, std::size_t& i, DeletionOptions& options) {
   options.count = static_cast<std::size_t>(*count);
   i += options.count;
   // Feature level 2 reports a malformed id before any other error.
-  return context.level >= kThirdLevel || id_arguments(context, options.first_id, options.count).has_value();
+  return context.has(Feature::kRedis8References) || id_arguments(context, options.first_id, options.count).has_value();
 }
 
 std::optional<DeletionOptions> deletion_options(Context& context, std::size_t first) {
   DeletionOptions options;
   std::optional<References> references;
   for (std::size_t i = first; i < context.argument_count(); ++i) {
-    const bool takes_ids = options.count == 0 || context.level >= kThirdLevel;  // the last list counts
+    const bool takes_ids = options.count == 0 || context.has(Feature::kRedis8References);  // the last list counts
     if (option_is(context, i, "ids") && takes_ids && i + 1 < context.argument_count()) {
       if (!read_ids(context, i, options)) return std::nullopt;
       continue;
@@ -144,7 +144,7 @@ void answer_all_missing(Context& context, const DeletionOptions& options) {
 
 // Parses the options from argument `first` on, and looks up the stream. Redis checks the key's type first.
 std::optional<DeletionOptions> begin_deletion(Context& context, std::size_t first, Stream*& stream) {
-  const bool key_first = context.level >= kThirdLevel;
+  const bool key_first = context.has(Feature::kRedis8References);
   if (key_first && !find_stream_for_change(context, context.argument(1), stream)) return std::nullopt;
   const std::optional<DeletionOptions> options = deletion_options(context, first);
   if (options && !key_first && !find_stream_for_change(context, context.argument(1), stream)) return std::nullopt;
@@ -175,7 +175,7 @@ std::uint64_t trim_with_references(Context& context, std::string_view key, Strea
   });
 }
 
-// ---- Trimming at feature level 2
+// ---- Trimming without kRedis8References
 
 // Returns the oldest entries that all groups have acknowledged, up to the trim's limit. An entry that a group has not
 // read yet is still needed, so the scan stops at the smallest last-delivered id of the groups.
@@ -208,16 +208,8 @@ void drop_references(Context& context, Deletion& deletion, const Stream& stream)
   }
 }
 
-}  // namespace
-
-std::uint64_t trim_stream(Context& context, std::string_view key, Stream& stream, const EntryOptions& options) {
-  if (!options.trim) return 0;
-  if (options.references != References::kKeep && context.level >= kThirdLevel) {
-    return trim_with_references(context, key, stream, options);
-  }
-  if (options.references == References::kKeep || stream.groups().empty()) {
-    return stream.trim(*options.trim, context.breather);
-  }
+std::uint64_t legacy_trim(Context& context, std::string_view key, Stream& stream, const EntryOptions& options) {
+  if (stream.groups().empty()) return stream.trim(*options.trim, context.breather);
   Deletion deletion(context, key, stream);
   if (options.references == References::kAcknowledged) {
     const StreamId max_deleted_id = stream.max_deleted_id();
@@ -233,6 +225,15 @@ std::uint64_t trim_stream(Context& context, std::string_view key, Stream& stream
   const std::uint64_t trimmed = stream.trim(*options.trim, context.breather);
   if (trimmed > 0) drop_references(context, deletion, stream);
   return trimmed;
+}
+
+}  // namespace
+
+std::uint64_t trim_stream(Context& context, std::string_view key, Stream& stream, const EntryOptions& options) {
+  if (!options.trim) return 0;
+  if (options.references == References::kKeep) return stream.trim(*options.trim, context.breather);
+  if (!context.has(Feature::kRedis8References)) return legacy_trim(context, key, stream, options);
+  return trim_with_references(context, key, stream, options);
 }
 
 void xdelex(Context& context) {
@@ -260,7 +261,7 @@ void xackdel(Context& context) {
     if (!deletion.acknowledge(*group, id)) return Deletion::kMissing;
     const Deletion::Outcome outcome = deletion.remove(id, options->references);
     // An acknowledged entry counts as deleted even if it had been deleted before.
-    return outcome == Deletion::kMissing && context.level >= kThirdLevel ? Deletion::kDeleted : outcome;
+    return outcome == Deletion::kMissing && context.has(Feature::kRedis8References) ? Deletion::kDeleted : outcome;
   });
   deletion.finish();
 }

@@ -89,7 +89,7 @@ ConsumerGroup* find_group(Context& context, Stream*& stream) {
 // A group cannot have read more entries than were ever added. A Redis 7 replica does not know that, so it is sent the
 // corrected number.
 void limit_entries_read(Context& context, const Stream& stream, ConsumerGroup& group) {
-  if (context.level < kThirdLevel || group.entries_read() == ConsumerGroup::kUnknown) return;
+  if (!context.has(Feature::kRedis8StreamLag) || group.entries_read() == ConsumerGroup::kUnknown) return;
   if (static_cast<std::uint64_t>(group.entries_read()) <= stream.entries_added()) return;
   group.set_position(group.last_id(), static_cast<std::int64_t>(stream.entries_added()));
   if (Effects* const effects = context.applying ? context.surroundings.effects() : nullptr) {

@@ -169,7 +169,7 @@ void answer_full_consumer(Context& context, const ConsumerGroup& group, const Co
 }
 
 void answer_full_group(Context& context, const Stream& stream, const ConsumerGroup& group, std::uint64_t count) {
-  const bool counts_released = context.level >= kThirdLevel;
+  const bool counts_released = context.has(Feature::kReleasedEntries);
   context.reply.map(counts_released ? 8 : 7);
   field(context, "name", std::string_view(group.name()));
   field(context, "last-delivered-id", group.last_id());
@@ -222,7 +222,7 @@ void xinfo_stream(Context& context) {
   if (stream == nullptr) return;
   std::optional<std::uint64_t> count;
   if (!full_count(context, count)) return;
-  const bool has_producers = context.level >= kThirdLevel;
+  const bool has_producers = context.has(Feature::kStreamProducers);
   context.reply.map((count ? 9u : 10u) + (has_producers ? kProducerFields : 0));
   answer_ids(context, *stream);
   if (has_producers) answer_producers(context, stream->producers());

@@ -24,7 +24,8 @@ std::optional<StreamId> answered(Context& context, std::optional<StreamId> id) {
 // Redis refuses a negative integer, but reads other digits after a minus sign ("-0", "-01") as strtoull does.
 std::optional<std::uint64_t> parse_sequence_number(std::string_view text, std::uint8_t level) {
   const std::size_t sign = text.find_first_not_of(" \t\n\v\f\r");
-  if (level < kThirdLevel || sign == std::string_view::npos || text[sign] != '-') return resp::parse_uint64(text);
+  if (!has(Feature::kRedis8StreamIds, level) || sign == std::string_view::npos || text[sign] != '-')
+    return resp::parse_uint64(text);
   const std::string_view digits = text.substr(sign + 1);
   if (resp::parse_int64(text) || digits.find_first_not_of("0123456789") != std::string_view::npos) return std::nullopt;
   const std::optional<std::uint64_t> magnitude = resp::parse_uint64(digits);
@@ -104,7 +105,7 @@ std::optional<StreamId> position_argument(Context& context, std::size_t i, const
 }
 
 std::optional<References> references_option(const Context& context, std::size_t i) {
-  if (context.level < kSecondLevel) return std::nullopt;
+  if (!context.has(Feature::kStreamOptions)) return std::nullopt;
   if (option_is(context, i, "keepref")) return References::kKeep;
   if (option_is(context, i, "delref")) return References::kDelete;
   if (option_is(context, i, "acked")) return References::kAcknowledged;
@@ -156,7 +157,7 @@ class EntryOptionsReader {
 
   // Redis does not recognize a second one of KEEPREF, DELREF and ACKED.
   [[nodiscard]] std::optional<References> first_references_option(std::size_t i) const {
-    return has_references_ && context_.level >= kThirdLevel ? std::nullopt : references_option(context_, i);
+    return has_references_ && context_.has(Feature::kRedis8References) ? std::nullopt : references_option(context_, i);
   }
 
   // Leaves `i` at the threshold.
@@ -188,7 +189,7 @@ class EntryOptionsReader {
 
   // How many follow IDMP or IDMPAUTO; 0: it is neither.
   [[nodiscard]] std::size_t producer_words(std::size_t i) const {
-    if (!adds_ || context_.level < kSecondLevel) return 0;
+    if (!adds_ || !context_.has(Feature::kStreamOptions)) return 0;
     const std::size_t words = option_is(context_, i, "idmp") ? 2 : option_is(context_, i, "idmpauto") ? 1 : 0;
     return i + words < context_.argument_count() ? words : 0;
   }
@@ -288,7 +289,7 @@ bool find_stream_for_change(Context& context, std::string_view key, Stream*& str
 Stream& create_stream(Context& context, std::string_view key) {
   std::unique_ptr<Stream> stream = context.store.make_object<Stream>();
   Stream& made = *stream;
-  if (context.level >= kThirdLevel) made.producers().limits = default_producer_limits(context.store);
+  if (context.has(Feature::kStreamProducers)) made.producers().limits = default_producer_limits(context.store);
   context.store.put_object(context.db, key, std::move(stream), 0);
   context.notify(Event::kNew, "new", key);
   return made;
@@ -308,12 +309,12 @@ store::Consumer& see_consumer(Context& context, std::string_view key, store::Con
 
 void redeliver(const Context& context, store::ConsumerGroup& group, StreamId id, store::Consumer& consumer,
                std::uint64_t delivered_ms, std::uint64_t count) {
-  if (context.level >= kThirdLevel) group.advance_order();
+  if (context.has(Feature::kRedis8Claim)) group.advance_order();
   group.deliver(id, consumer, delivered_ms, count);
 }
 
 std::uint64_t next_delivery_count(const Context& context, std::uint64_t count) {
-  return context.level >= kThirdLevel && count >= static_cast<std::uint64_t>(kInt64Max) ? count : count + 1;
+  return context.has(Feature::kRedis8Claim) && count >= static_cast<std::uint64_t>(kInt64Max) ? count : count + 1;
 }
 
 // ---- Replies
@@ -387,7 +388,8 @@ std::int64_t entries_up_to(const Stream& stream, StreamId id, std::uint8_t level
   const auto length = static_cast<std::int64_t>(stream.size());
   if (added == 0) return 0;
   if (length == 0 && id <= stream.last_id()) return added;
-  if (level >= kThirdLevel && !id.is_zero() && id < stream.max_deleted_id()) return store::ConsumerGroup::kUnknown;
+  if (has(Feature::kRedis8StreamLag, level) && !id.is_zero() && id < stream.max_deleted_id())
+    return store::ConsumerGroup::kUnknown;
   if (id == stream.last_id()) return added;
   if (id > stream.last_id()) return store::ConsumerGroup::kUnknown;
   // Nothing was deleted from the first entry on: what is missing went from the front.
@@ -403,7 +405,8 @@ std::optional<std::int64_t> lag(const Stream& stream, const store::ConsumerGroup
   if (added == 0) return 0;
   // The group's counter misses the entries that were trimmed before it read them.
   const bool has_read_none = group.last_id() < stream.first_entry() && stream.max_deleted_id() < stream.first_entry();
-  if (level >= kThirdLevel && (stream.size() == 0 || has_read_none)) return static_cast<std::int64_t>(stream.size());
+  if (has(Feature::kRedis8StreamLag, level) && (stream.size() == 0 || has_read_none))
+    return static_cast<std::int64_t>(stream.size());
   if (group.entries_read() != store::ConsumerGroup::kUnknown && !tombstones_from(stream, group.last_id())) {
     return wrapping_difference(added, group.entries_read());
   }

@@ -17,7 +17,7 @@ namespace {
 
 using ProducerLimits = store::StreamProducers::Limits;
 
-// ---- Feature level 2
+// ---- Without kStreamProducers
 
 constexpr std::uint64_t kProducerRetention_ms = 100'000;  // Redis's default for stream-idmp-duration
 
@@ -55,7 +55,7 @@ void add_to_idempotency_table(Context& context, store::Stream& stream, const Ent
                                         context.index, false, id_text(id));
 }
 
-// ---- Feature level 3
+// ---- With kStreamProducers
 
 // Returns IDMPAUTO's name for the fields and values, which does not depend on their order. The name is stored in RDB
 // payloads, so it must be the one that Redis 8.8 computes.
@@ -119,7 +119,7 @@ std::uint64_t message_expiry_ms(const store::Store& store, const store::StreamPr
 }
 
 std::string message_name(Context& context, const EntryOptions& options) {
-  if (!options.message.empty() || context.level < kThirdLevel) return std::string(options.message);
+  if (!options.message.empty() || !context.has(Feature::kStreamProducers)) return std::string(options.message);
   return name_of_content(context, context.arguments.subspan(options.id_at + 1));
 }
 
@@ -129,20 +129,20 @@ bool reply_if_duplicate(Context& context, store::Stream& stream, const EntryOpti
   if (context.store.follows()) {
     if (options.id_given) return false;
     context.reply.null();
-  } else if (context.level < kThirdLevel) {
+  } else if (!context.has(Feature::kStreamProducers)) {
     return reply_from_idempotency_table(context, stream, options);
   } else if (const auto* const known = producers.find(options.producer, name, context.clock_ms)) {
     answer_id(context, known->id);
   } else if (stream.identity() == 0 || !reply_from_idempotency_table(context, stream, options)) {
     return false;  // the table has the messages from just before the feature level rose
   }
-  if (context.level >= kThirdLevel) ++producers.totals.duplicates;
+  if (context.has(Feature::kStreamProducers)) ++producers.totals.duplicates;
   return true;
 }
 
 void remember_added(Context& context, store::Stream& stream, const EntryOptions& options, std::string_view name,
                     store::StreamId id) {
-  if (context.level < kThirdLevel) return add_to_idempotency_table(context, stream, options, id);
+  if (!context.has(Feature::kStreamProducers)) return add_to_idempotency_table(context, stream, options, id);
   remember_message(context, stream.producers(), options.producer, name, id);
 }
 

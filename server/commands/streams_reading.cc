@@ -85,7 +85,8 @@ class ReadOptionsReader {
       i += 2;
       return true;
     }
-    if (option_is(context_, i, "claim") && behind > 0 && context_.level >= kSecondLevel) return read_min_idle(++i);
+    if (option_is(context_, i, "claim") && behind > 0 && context_.has(Feature::kStreamOptions))
+      return read_min_idle(++i);
     if (!option_is(context_, i, "noack")) return fail(kSyntaxError);
     if (!options_.grouped) {
       return fail("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
@@ -95,7 +96,7 @@ class ReadOptionsReader {
   }
 
   bool read_timeout(std::size_t i) {
-    if (context_.from_script && context_.level < kThirdLevel) {
+    if (context_.from_script && !context_.has(Feature::kRedis8Scripts)) {
       return fail(std::string("ERR ") + std::string(shown(context_.argument(0))) +
                   " command is not allowed with BLOCK option from scripts");
     }
@@ -129,7 +130,7 @@ class ReadOptionsReader {
   bool read_streams(std::size_t first_key) {
     const std::size_t left = context_.argument_count() - first_key;
     if (left % 2 != 0) {
-      const char* const read_ids = context_.level >= kThirdLevel ? "ID, '+', or '$'" : "ID or '$'";
+      const char* const read_ids = context_.has(Feature::kRedis8StreamIds) ? "ID, '+', or '$'" : "ID or '$'";
       return fail(std::string("ERR Unbalanced '") + (options_.grouped ? "xreadgroup" : "xread") +
                   "' list of streams: for each stream key an " + (options_.grouped ? "ID or '>'" : read_ids) +
                   " must be specified.");
@@ -186,7 +187,7 @@ std::optional<std::vector<StreamId>> starts_of(Context& context, const ReadOptio
           "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
       return std::nullopt;
     }
-    if (context.argument(options.id_at(i)) == "+" && context.level >= kThirdLevel) {
+    if (context.argument(options.id_at(i)) == "+" && context.has(Feature::kRedis8StreamIds)) {
       starts.push_back(stream == nullptr ? StreamId{} : stream->last_entry());
       starts.back().decrement();
       continue;
@@ -229,7 +230,7 @@ struct GroupRead {
 void advance(const Stream& stream, ConsumerGroup& group, StreamId id, std::uint8_t level) {
   if (id <= group.last_id()) return;
   std::int64_t read = group.entries_read();
-  const bool has_gap = level >= kThirdLevel
+  const bool has_gap = has(Feature::kRedis8StreamLag, level)
                            ? group.last_id() < stream.first_entry() || tombstones_from(stream, group.last_id())
                            : tombstones_from(stream, id);
   if (read != ConsumerGroup::kUnknown && !has_gap) {
@@ -245,7 +246,7 @@ void answer_with_delivery(Context& context, Stream::Cursor& cursor, std::int64_t
   context.reply.array(4);
   answer_id_and_fields(context, cursor);
   for (const std::int64_t number : {idle_ms, static_cast<std::int64_t>(count)}) {
-    context.level >= kThirdLevel ? context.reply.integer(number) : context.reply.bulk_integer(number);
+    context.has(Feature::kRedis8Claim) ? context.reply.integer(number) : context.reply.bulk_integer(number);
   }
 }
 
@@ -257,7 +258,7 @@ std::vector<store::Delivery> find_idle(Context& context, const GroupRead& read) 
            std::tuple(b.consumer != nullptr, b.delivered_ms, b.order, b.id);
   };
   const auto min_idle_ms = static_cast<std::uint64_t>(*read.min_idle_ms);
-  if (min_idle_ms > context.clock_ms && context.level >= kThirdLevel) return {};
+  if (min_idle_ms > context.clock_ms && context.has(Feature::kRedis8Claim)) return {};
   const std::uint64_t latest_ms = context.clock_ms - std::min(min_idle_ms, context.clock_ms);
   store::Steps steps(context.breather);
   if (!read.group.has_delivery_until(latest_ms, steps)) return {};
@@ -305,9 +306,9 @@ void answer_new(Context& context, const GroupRead& read, const std::vector<store
   StreamId start = read.group.last_id();
   // New entries normally have the highest ids, which is all that CLAIM needs to take them last.
   const store::Delivery* const highest = read.group.pending().last();
-  if (context.level >= kThirdLevel && highest != nullptr && highest->id > start) read.group.advance_order();
+  if (context.has(Feature::kRedis8Claim) && highest != nullptr && highest->id > start) read.group.advance_order();
   // Feature level 2 delivers the highest possible id again along with claimed entries.
-  const bool may_have_new = start.increment() || context.level < kThirdLevel;
+  const bool may_have_new = start.increment() || !context.has(Feature::kRedis8Claim);
   Breaths breaths(context);
   Stream::Cursor cursor(read.stream, start, store::kStreamIdMax);
   while (may_have_new && (read.count == 0 || entries < read.count) && cursor.next()) {
@@ -365,7 +366,7 @@ std::optional<std::vector<StreamId>> group_starts_of(Context& context, const Rea
       context.reply.error(no_group(key, options.group));
       return std::nullopt;
     }
-    if (id == "$" || (id == "+" && context.level >= kThirdLevel)) {
+    if (id == "$" || (id == "+" && context.has(Feature::kRedis8StreamIds))) {
       context.reply.error("ERR The " + std::string(id) +
                           " ID is meaningless in the context of XREADGROUP: you want to read the history of this "
                           "consumer by specifying a proper ID, or use the > ID to get new messages. The " +
@@ -441,7 +442,7 @@ void xreadgroup(Context& context) {
     if ((*starts)[i] != kNew) {
       reply.begin(key);
       answer_history(context, read, (*starts)[i]);
-      if (context.level >= kThirdLevel) min_idle_ms.reset();  // Redis ignores CLAIM for the remaining streams too
+      if (context.has(Feature::kRedis8Claim)) min_idle_ms.reset();  // Redis ignores CLAIM for the remaining streams too
       continue;
     }
     const std::vector<store::Delivery> idle =
@@ -525,7 +526,7 @@ bool xreadgroup_is_ready(Context& context, std::span<const std::string_view> arg
     const ConsumerGroup* group = stream.find_group(name);
     if (group == nullptr || has_new(stream, *group)) return true;
   }
-  return context.level >= kThirdLevel &&
+  return context.has(Feature::kRedis8Claim) &&
          xreadgroup_can_claim(context.store, context.db, arguments, context.clock_ms, context.breather);
 }
 

@@ -36,7 +36,7 @@ void for_each_piece(Context& context, StringText& text, Visit visit) {
 }  // namespace
 
 Kind condition_kind(const Context& context, std::string_view option) {
-  if (context.level < kSecondLevel) return Kind::kNone;
+  if (!context.has(Feature::kSetConditions)) return Kind::kNone;
   if (equals_ignoring_case(option, "ifeq")) return Kind::kEqual;
   if (equals_ignoring_case(option, "ifne")) return Kind::kNotEqual;
   if (equals_ignoring_case(option, "ifdeq")) return Kind::kDigestEqual;
@@ -47,7 +47,8 @@ Kind condition_kind(const Context& context, std::string_view option) {
 bool check_digest(Context& context, const StringCondition& condition) {
   if (condition.kind != Kind::kDigestEqual && condition.kind != Kind::kDigestNotEqual) return true;
   // Redis checks only the length. An operand with other characters differs from every digest.
-  const bool has_valid_characters = context.level >= kThirdLevel || std::ranges::all_of(condition.operand, is_digit);
+  const bool has_valid_characters =
+      context.has(Feature::kRedis8Strings) || std::ranges::all_of(condition.operand, is_digit);
   if (condition.operand.size() == kDigestDigits && has_valid_characters) return true;
   context.reply.error("ERR must be exactly 16 hexadecimal characters");
   return false;

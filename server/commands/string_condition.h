@@ -20,7 +20,7 @@ struct StringCondition {
   [[nodiscard]] bool given() const { return kind != Kind::kNone; }
 };
 
-// Parses IFEQ, IFNE, IFDEQ or IFDNE. Entries below kSecondLevel recognize none of them.
+// Parses IFEQ, IFNE, IFDEQ or IFDNE. Entries without kSetConditions recognize none of them.
 [[nodiscard]] StringCondition::Kind condition_kind(const Context& context, std::string_view option);
 // If the condition has a malformed digest, replies with an error and returns false.
 [[nodiscard]] bool check_digest(Context& context, const StringCondition& condition);

@@ -41,15 +41,15 @@ bool set_value(Context& context, const SetPlan& plan) {
   std::uint64_t deadline_ms = plan.deadline_ms.value_or(0);
   if (plan.options.keep_ttl && present != nullptr) deadline_ms = present->deadline_ms();
   const bool due = plan.deadline_ms && is_past(context, static_cast<std::int64_t>(*plan.deadline_ms));
-  const bool has_msetex_events = plan.is_msetex && context.level >= kThirdLevel;
-  if (due && !plan.is_msetex && context.level >= kThirdLevel) {
+  const bool has_msetex_events = plan.is_msetex && context.has(Feature::kRedis8Strings);
+  if (due && !plan.is_msetex && context.has(Feature::kPastExpiryDeletes)) {
     delete_key(context, plan.key);
     context.surroundings.count_expired_key();
     return true;
   }
   notify_overwritten(context, {context.db, plan.key}, type_if_present(present), store::Type::kString);
-  // An expiry time in the past leaves no key (redis-semantics, "Time and expiry"). For MSETEX and below kThirdLevel,
-  // the events are those of a key that is set and then expires.
+  // An expiry time in the past leaves no key (redis-semantics, "Time and expiry"). Here the events are those of a key
+  // that is set and then expires.
   due ? static_cast<void>(remove_key(context, plan.key))
       : context.store.set_string(context.db, plan.key, plan.value, deadline_ms);
   changed(context, plan.key);
@@ -141,8 +141,8 @@ void delex(Context& context) {
   const StringCondition condition{condition_kind(context, context.argument(2)), context.argument(3)};
   StringText text;
   const bool is_string_or_absent = text.find(context, key);
-  // Redis looks at the key before the condition. Below kThirdLevel, the order is reversed.
-  const bool checks_condition = text.present() || context.level < kThirdLevel;
+  // Redis looks at the key before the condition.
+  const bool checks_condition = text.present() || !context.has(Feature::kRedis8Strings);
   if (checks_condition && !condition.given()) {
     return context.reply.error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
   }
@@ -260,7 +260,7 @@ void msetnx(Context& context) {
 
 void msetex(Context& context) {
   constexpr std::size_t kFirst = 2;
-  const std::int64_t count_max = context.level >= kThirdLevel ? INT32_MAX : kInt64Max;
+  const std::int64_t count_max = context.has(Feature::kRedis8Strings) ? INT32_MAX : kInt64Max;
   const auto count = integer_in_range(context, 1, 1, count_max, "ERR invalid numkeys value");
   if (!count) return;
   if (static_cast<std::uint64_t>(*count) > (context.argument_count() - kFirst) / 2) {

@@ -44,7 +44,7 @@ void answer_waiter(Context& context, const store::WaiterId& id, bool has_run, Wr
   Receiver receiver(context, origin_of(id));
   store::IdempotencyTable& ids = context.store.idempotency_table();
   store::SessionTable& sessions = context.store.session_table();
-  const auto asked = context.level >= kSecondLevel ? ids.end_wait(id) : std::nullopt;
+  const auto asked = context.has(Feature::kClientOnce) ? ids.end_wait(id) : std::nullopt;
   const auto blocked = sessions.unblock(id);
   if (!asked && !blocked) return write(receiver.writer());
   const bool resp3 = asked ? asked->resp3 : blocked->resp3;
@@ -96,7 +96,7 @@ bool may_serve(Context& context, std::uint32_t db, std::string_view key) {
 // Who waits may have lost the right to what it waits for. As in Redis 7.2 it is told so when the key is filled, and the
 // key serves the next.
 bool refuse(Context& context, const store::Waiter& waiter) {
-  if (context.level < kSecondLevel || !waiter.user) return false;
+  if (!context.has(Feature::kBlockedClientAcl) || !waiter.user) return false;
   const std::vector<std::string_view> arguments(waiter.arguments.begin(), waiter.arguments.end());
   const Command* const command = find_command(static_cast<CommandId>(waiter.command));
   const std::string why = context.surroundings.refusal(*waiter.user, waiter.db, *command, arguments);
@@ -163,7 +163,7 @@ void wait_for_keys(Context& context, std::size_t first, std::size_t last, std::u
   waiter.db = context.db;
   waiter.command = static_cast<std::uint16_t>(context.command->id);
   waiter.on_every_change = context.command->id == CommandId::kXreadgroup;
-  if (context.level >= kSecondLevel) waiter.user = context.user;
+  if (context.has(Feature::kBlockedClientAcl)) waiter.user = context.user;
   waiter.arguments.assign(context.arguments.begin(), context.arguments.end());
   const auto keys = context.arguments.subspan(first, last - first);
   waiter.keys.assign(keys.begin(), keys.end());
@@ -203,7 +203,7 @@ bool unblock_waiter(Context& context, const Origin& origin, UnblockReason reason
   if (reason == UnblockReason::kTimeout && serve_at_the_end(context, id)) return true;
   if (!context.store.waiters().remove(id)) return false;
   if (reason == UnblockReason::kClosed) {
-    if (context.level >= kSecondLevel) static_cast<void>(context.store.idempotency_table().end_wait(id));
+    if (context.has(Feature::kClientOnce)) static_cast<void>(context.store.idempotency_table().end_wait(id));
     context.store.session_table().unblock(id);
     return true;
   }

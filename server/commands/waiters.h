@@ -16,7 +16,7 @@ enum class UnblockReason : std::uint8_t {
   kUnblocked = 1,  // CLIENT UNBLOCK id: answered like a time-out
   kError = 2,      // CLIENT UNBLOCK id ERROR: -UNBLOCKED
   kClosed = 3,     // the connection is gone: nobody to answer
-  // From feature level 3 on: entries have become idle enough for its XREADGROUP with CLAIM. The waiters of its streams
+  // With kRedis8Claim: entries have become idle enough for its XREADGROUP with CLAIM. The waiters of its streams
   // are served in their order, and those who get nothing keep waiting.
   kClaimable = 4,
 };

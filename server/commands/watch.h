@@ -17,7 +17,7 @@ namespace redraft::commands {
 struct WatchedKey {
   // A key in this database, which does not exist, counts as changed in every state.
   static constexpr std::uint32_t kAlwaysChanged = ~std::uint32_t{0};
-  // From feature level 5 on, nobody knows whether a key in this database has changed.
+  // With kExactWatch, nobody knows whether a key in this database has changed.
   static constexpr std::uint32_t kNeverKnown = kAlwaysChanged - 1;
 
   std::uint32_t db = 0;

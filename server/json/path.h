@@ -39,8 +39,8 @@ class Path {
   // Returns the path that follows the first `count` segments. Requires that there are more than `count`.
   [[nodiscard]] Path without_first(std::size_t count) const;
 
-  // Makes filters evaluate an operand that begins with `$` for every value, as they do below feature level 5. The
-  // results are the same, but the steps are not.
+  // Makes filters evaluate an operand that begins with `$` for every value, as they do without kJsonRootOperandOnce.
+  // The results are the same, but the steps are not.
   void repeat_root_operands() { repeats_root_operands_ = true; }
 
   // Appends the matches. Fails if the budget is exhausted, there are more than kMatchesMax, or the lists of values need

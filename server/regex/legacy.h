@@ -15,7 +15,7 @@ namespace redraft::regex {
 
 enum class Engine : std::uint8_t { kMatcher, kLegacy };
 
-// The system's RE2, which only log entries before feature level 4 use. Some of its versions give wrong results, and
+// The system's RE2, which only log entries without kOwnRegex use. Some of its versions give wrong results, and
 // those entries must have the same effect as when release 0.3.0 applied them on this node. It does not yield.
 class LegacyRegex {
  public:

@@ -167,7 +167,7 @@ Status Scripts::decode(std::string_view& from) {
       std::string_view description;
       std::uint64_t described = 0;
       std::uint64_t flags = 0;
-      // Before feature level 3, FUNCTION RESTORE could leave one function in two libraries. The first one owns it.
+      // Without kMovedFunctions, FUNCTION RESTORE could leave one function in two libraries. The first one owns it.
       if (!take_bytes(from, function) || !take_number(from, described) || !take_bytes(from, description) ||
           !take_number(from, flags)) {
         return malformed("function");

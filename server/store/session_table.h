@@ -114,7 +114,7 @@ class SessionTable {
   void begin_term(std::uint64_t term, std::uint64_t now_ms);
   // Call it for every entry, before its commands.
   void expire(std::uint64_t now_ms);
-  // Call it from feature level 5 on. The replies that are stored already stay free.
+  // Call it for entries with kSessionReplyBudget. The replies that are stored already stay free.
   void begin_charging() { charges_ = true; }
 
   // ---- Snapshots hold the table as a setting of the store, unless it is empty.

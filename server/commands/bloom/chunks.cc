@@ -114,7 +114,8 @@ void bf_loadchunk(Context& context) {
     if (create_bloom(context, shape) == nullptr) return;
   } else {
     if (*iterator <= static_cast<std::int64_t>(chunk.size())) {
-      const bool is_offset = context.level >= kFourthLevel && *iterator > 0 && std::cmp_equal(*iterator, chunk.size());
+      const bool is_offset =
+          context.has(Feature::kBloomOffsetError) && *iterator > 0 && std::cmp_equal(*iterator, chunk.size());
       return context.reply.error(is_offset ? kBadBloomOffset : kBadBloomChunk);
     }
     const auto at = locate_chunk(filter->shape(), static_cast<std::uint64_t>(*iterator) - chunk.size() - 1);

@@ -61,7 +61,7 @@ std::optional<JsonPath> JsonCall::path(std::size_t i) {
   const std::string_view text = i < context.argument_count() ? context.argument(i) : ".";
   Result<json::Path> parsed = json::Path::parse(text, &budget, regex_engine(context));
   if (!parsed && !check(parsed.error())) return std::nullopt;
-  if (context.level < kFifthLevel) parsed->repeat_root_operands();
+  if (!context.has(Feature::kJsonRootOperandOnce)) parsed->repeat_root_operands();
   return JsonPath{std::move(*parsed), text};
 }
 

@@ -101,7 +101,7 @@ bool parse_json_get_options(JsonCall& call, json::Format& format, JsonReplyForm&
     if (option != nullptr) {
       if (++i == context.argument_count()) return answer_wrong_arity(context), false;
       *option = context.argument(i);
-    } else if (context.level >= kFourthLevel && option_is(context, i, "format")) {
+    } else if (context.has(Feature::kJsonFormat) && option_is(context, i, "format")) {
       if (!parse_json_reply_form(context, ++i, !paths.empty(), form)) return false;
     } else if (option_is(context, i, "noescape")) {
       continue;
@@ -138,12 +138,12 @@ void json_get(Context& context) {
     return answer_expanded_json(context, *document, paths, form == JsonReplyForm::kExpanded);
 
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
-  const std::size_t level = paths.size() > 1 || (repeated > 0 && context.level >= kFifthLevel) ? 1 : 0;
+  const std::size_t level = paths.size() > 1 || (repeated > 0 && context.has(Feature::kJsonRepeatedPath)) ? 1 : 0;
   JsonText text(call, format);
   // Without the draft, each of many paths would search a wide container again.
   constexpr std::size_t kSeparatePathsMax = 64;
   std::optional<json::Draft> draft;
-  if (paths.size() > kSeparatePathsMax && context.level >= kFourthLevel) {
+  if (paths.size() > kSeparatePathsMax && context.has(Feature::kJsonDrafts)) {
     draft.emplace(document->root(), call.budget, call.memory_max());
   }
   for (const JsonPath& path : paths) {

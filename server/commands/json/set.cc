@@ -72,8 +72,8 @@ class JsonKeyPlan {
   // Returns false after an error reply.
   [[nodiscard]] bool prepare(bool for_change = true) {
     if (!(for_change ? call_.find_for_change(key_, document_) : call_.find(key_, document_))) return false;
-    if (assignments_.size() > 1 && call_.context.level >= kFourthLevel) return prepare_draft();
-    if (document_ && assignments_.size() > 1 && prepare_independent()) return true;
+    if (assignments_.size() > 1 && call_.context.has(Feature::kJsonDrafts)) return prepare_draft();
+    if (document_ && assignments_.size() > 1 && legacy_prepare_independent()) return true;
     edits_.reset();
     for (const Assignment& assignment : assignments_) {
       const std::optional<JsonPath> path = call_.path(assignment.path_argument);
@@ -118,9 +118,9 @@ class JsonKeyPlan {
     return true;
   }
 
-  // Below the fourth feature level, each assignment copies the document, unless this function succeeds. It tries the
+  // Without kJsonDrafts, each assignment copies the document, unless this function succeeds. It tries the
   // common case of paths that name separate existing values.
-  [[nodiscard]] bool prepare_independent() {
+  [[nodiscard]] bool legacy_prepare_independent() {
     edits_.emplace(document_->root(), call_.budget, call_.memory_max());
     for (const auto& [argument, value] : assignments_) {
       const Result<json::Path> path = json::Path::parse(call_.context.argument(argument), &call_.budget);
@@ -175,7 +175,8 @@ void json_set(Context& context) {
     const bool if_absent = option_is(context, i, "nx");
     if (condition == JsonCondition::kAlways && (if_absent || option_is(context, i, "xx"))) {
       condition = if_absent ? JsonCondition::kIfAbsent : JsonCondition::kIfPresent;
-    } else if (context.level < kFourthLevel || !option_is(context, i, "format") || ++i == context.argument_count()) {
+    } else if (!context.has(Feature::kJsonFormat) || !option_is(context, i, "format") ||
+               ++i == context.argument_count()) {
       return answer_syntax_error(context);
     } else if (context.argument(i) != "JSON" && context.argument(i) != "STRING") {
       return context.reply.error(context.argument(i) == "BSON" ? "ERR FORMAT BSON is not supported"

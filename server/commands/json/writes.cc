@@ -144,7 +144,7 @@ void change_json_numbers(Context& context, bool multiplies) {
   if (!parsed) return;
   const json::Value operand(parsed->text);
   if (!operand.is_number()) return context.reply.error("ERR bad input number");
-  const bool is_exact = context.level >= kFourthLevel;
+  const bool is_exact = context.has(Feature::kExactJsonIntegers);
   // The parser turns an integer beyond 64 bits into a double.
   const bool is_rounded =
       is_json_integer_text(context.argument(3)) && !is_json_integer_text(parsed->text) && operand.number() != 0;
@@ -241,7 +241,7 @@ void json_del(Context& context) {
   for (auto match = write.matches.begin(); match != write.matches.end() && !write.edits->failed(); ++match) {
     write.edits->remove(*match, *match);
   }
-  if (write.commit(context.level >= kFourthLevel))
+  if (write.commit(context.has(Feature::kJsonDelEmptyRoot)))
     context.reply.integer(static_cast<std::int64_t>(write.edits->count()));
 }
 

@@ -29,7 +29,7 @@ std::int64_t size_of_keys(Context& context, const KeyNames& names) {
   return static_cast<std::int64_t>(bytes);
 }
 
-// ---- Feature level 3, which refunds the contents of elements only when their whole key is deleted
+// ---- Without kNetGrowthBudget, the contents of elements are refunded only when their whole key is deleted
 
 struct Outline {
   std::int64_t bytes = 0;
@@ -50,7 +50,7 @@ Outline outline_of(Context& context, const KeyNames& names) {
   return outline;
 }
 
-void execute_at_third_level(Context& context) {
+void legacy_execute_charged(Context& context) {
   const Command& command = *context.command;
   MemoryDemand demand = memory_demand(command, context.arguments);
   if (demand.open_ended != 0) return execute(context);
@@ -74,7 +74,7 @@ void execute_at_third_level(Context& context) {
   context.budget->charge(bytes);
 }
 
-// ---- Feature level 4
+// ---- With kNetGrowthBudget
 
 std::int64_t size_of_databases(Context& context, std::uint32_t first, std::uint32_t end) {
   std::uint64_t bytes = 0;
@@ -102,7 +102,7 @@ std::int64_t uncharged_growth(Context& context, void (*run)(Context&)) {
   return measure() - before;
 }
 
-void execute_at_fourth_level(Context& context) {
+void execute_charging_net_growth(Context& context) {
   const Command& command = *context.command;
   if (context.from_script) {
     const std::uint64_t bytes =
@@ -115,12 +115,12 @@ void execute_at_fourth_level(Context& context) {
 }  // namespace
 
 MemoryBudget* net_growth_budget(const Context& context) {
-  return is_charged(context) && context.level >= kFourthLevel ? context.budget : nullptr;
+  return is_charged(context) && context.has(Feature::kNetGrowthBudget) ? context.budget : nullptr;
 }
 
 void execute_charged(Context& context) {
   if (!context.command->is(kWrite) || !is_charged(context)) return execute(context);
-  context.level >= kFourthLevel ? execute_at_fourth_level(context) : execute_at_third_level(context);
+  context.has(Feature::kNetGrowthBudget) ? execute_charging_net_growth(context) : legacy_execute_charged(context);
 }
 
 void run_refunding(Context& context, void (*run)(Context&)) {

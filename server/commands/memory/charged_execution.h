@@ -6,7 +6,7 @@
 namespace redraft::commands {
 
 // Returns the budget to which a script or transaction is charged its net growth, or nullptr if there is none or the
-// entry's feature level is below 4.
+// entry lacks kNetGrowthBudget.
 [[nodiscard]] MemoryBudget* net_growth_budget(const Context& context);
 
 // Like `execute`, for a command in a script or in a transaction with open-ended writes. Charges the memory budget what

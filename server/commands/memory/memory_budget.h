@@ -42,7 +42,7 @@ struct MemoryLimit {
 // the leader measured its memory are charged against the same ceiling.
 class MemoryBudget {
  public:
-  // The values of a kGrantMemory command. The last two exist from feature level 4.
+  // The values of a kGrantMemory command. The last two exist with kNetGrowthBudget.
   struct Grant {
     static constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();
     std::int64_t ceiling = 0;

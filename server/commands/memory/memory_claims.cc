@@ -31,7 +31,7 @@ void free_garbage(Context& context, std::uint64_t added) {
 
 bool is_charged(const Context& context) {
   return context.budget != nullptr && context.budget->limit().bytes != 0 && context.applying &&
-         context.level >= kThirdLevel;
+         context.has(Feature::kMemoryBudget);
 }
 
 std::uint64_t memory_available_for(Context& context, const Place& place) {

@@ -31,7 +31,7 @@ struct MemoryDemand {
   std::uint64_t stored_bytes = 0;
 
   [[nodiscard]] bool any() const { return bytes != 0 || open_ended != 0; }
-  // From feature level 4, all writes of a transaction are charged at apply if one of them is open-ended.
+  // With kNetGrowthBudget, all writes of a transaction are charged at apply if one of them is open-ended.
   void count_all_as_open_ended() {
     open_ended_bytes += bytes;
     bytes = 0;

@@ -41,7 +41,7 @@ void add_stream_texts(const store::Stream& stream, Add add) {
 
 // Counts the bytes of a value's elements by visiting them, as feature level 3 does. For lists and streams the result
 // differs slightly from Object::content_bytes.
-std::uint64_t visited_content_bytes(Context& context, const store::Object& value) {
+std::uint64_t legacy_content_bytes(Context& context, const store::Object& value) {
   std::uint64_t bytes = 0;
   Breaths breaths(context);
   const auto add = [&](std::uint64_t more) {
@@ -70,7 +70,7 @@ std::uint64_t nominal_outline(Context& context, const store::Object& value) {
 
 std::uint64_t nominal_size(Context& context, const store::Object& value) {
   const std::uint64_t outline = nominal_outline(context, value) + value.layer_count() * kNominalLayerBytes;
-  return outline + (context.level >= kFourthLevel ? value.content_bytes() : visited_content_bytes(context, value));
+  return outline + (context.has(Feature::kContentSizes) ? value.content_bytes() : legacy_content_bytes(context, value));
 }
 
 std::uint64_t nominal_size(Context& context, const store::Key& key) {

@@ -23,7 +23,7 @@ inline constexpr std::uint64_t kNoTransientMax = std::numeric_limits<std::uint64
 
 [[nodiscard]] inline std::uint64_t transient_max(const Context& context) {
   const bool limited = context.budget != nullptr && context.budget->limit().bytes != 0 &&
-                       (!context.applying || context.level >= kThirdLevel);
+                       (!context.applying || context.has(Feature::kTransientMemoryLimit));
   return limited ? context.budget->limit().transient_max() : kNoTransientMax;
 }
 

@@ -49,7 +49,7 @@ class Loader {
       case ValueType::kHashDeadlines:
       case ValueType::kHashListpackDeadlines:
       case ValueType::kHashOfValkey:
-        if (level_ < commands::kSecondLevel) return false;
+        if (!has(Feature::kRedis74Payloads, level_)) return false;
         return make(into, [&](store::Hash& hash) { return load_hash_with_deadlines(type, hash); });
       case ValueType::kSortedSetText:
       case ValueType::kSortedSet:
@@ -62,9 +62,9 @@ class Loader {
         return load_stream(store_, type, from_, steps_, level_, into.object);
       case ValueType::kStreamListpacks4:
       case ValueType::kStreamListpacks5:
-        return level_ >= commands::kSecondLevel && load_stream(store_, type, from_, steps_, level_, into.object);
+        return has(Feature::kRedis74Payloads, level_) && load_stream(store_, type, from_, steps_, level_, into.object);
       case ValueType::kArray:
-        return level_ >= commands::kThirdLevel && load_array(store_, from_, steps_, into.object);
+        return has(Feature::kArrays, level_) && load_array(store_, from_, steps_, into.object);
     }
     return false;
   }
@@ -176,8 +176,8 @@ class Loader {
       return spend_element() && hash.set(field, value);
     };
     if (type == ValueType::kHashZipmap) {
-      return level_ >= commands::kThirdLevel ? each_packed_pair<StrictZipmapReader>(set)
-                                             : each_packed_pair<ZipmapReader>(set);
+      return has(Feature::kRedis8Payloads, level_) ? each_packed_pair<StrictZipmapReader>(set)
+                                                   : each_packed_pair<ZipmapReader>(set);
     }
     if (type == ValueType::kHashZiplist) return each_packed_pair<ZiplistReader>(set);
     if (type == ValueType::kHashListpack) return each_packed_pair<ListpackReader>(set);
@@ -289,13 +289,13 @@ class Loader {
 
 Result<Loaded> load_value(store::Store& store, std::uint8_t type, Reader& from, store::Breather& breather,
                           std::uint8_t level) {
-  if (level >= commands::kThirdLevel && CompactHashes::is_type(type)) {
+  if (has(Feature::kRedis8Payloads, level) && CompactHashes::is_type(type)) {
     const std::string hash = CompactHashes().read(type, from, breather).value_or("");
     Reader plain(hash, &breather);
     return load_value(store, static_cast<std::uint8_t>(ValueType::kHash), plain, breather, level);
   }
   Loaded loaded;
-  if (level >= commands::kThirdLevel && type == kModule2) {
+  if (has(Feature::kModules, level) && type == kModule2) {
     loaded.object = load_module_value(store, from, breather);
     if (loaded.object != nullptr) return loaded;
   }

@@ -177,7 +177,7 @@ class GroupLoader {
   bool load_released(store::ConsumerGroup& group) {
     const std::uint64_t count = from_.count(16);
     if (count == 0) return true;
-    if (level_ >= commands::kThirdLevel) return load_deliveries(group, nullptr, count);
+    if (has(Feature::kReleasedEntries, level_)) return load_deliveries(group, nullptr, count);
     store::Consumer* const nobody = group.find_consumer("");
     return load_deliveries(group, nobody != nullptr ? nobody : &group.create_consumer("", store_.clock_ms()), count);
   }
@@ -218,7 +218,7 @@ bool load_position(store::Stream& stream, ValueType type, Reader& from, std::uin
     max_deleted_id = length_id(from);
     added = from.length();
   }
-  if (length != stream.size() && level < commands::kSecondLevel) return false;
+  if (length != stream.size() && !has(Feature::kRestoreStreamCounts, level)) return false;
   if (!from.ok() || last_id < stream.last_id()) return false;
   stream.set_ids(last_id, added, max_deleted_id);
   return true;
@@ -267,7 +267,7 @@ bool load_stream(store::Store& store, ValueType type, Reader& from, store::Steps
   for (std::uint64_t left = from.count(); left > 0; --left) {
     if (!GroupLoader(store, *stream, type, from, steps, level).load()) return false;
   }
-  if (level < commands::kThirdLevel) {
+  if (!has(Feature::kStreamProducers, level)) {
     if (type >= ValueType::kStreamListpacks4) skip_producers(from);
   } else if (type < ValueType::kStreamListpacks4) {
     stream->producers().limits = commands::default_producer_limits(store);

@@ -294,13 +294,13 @@ Result<std::string_view> open_payload(std::string_view payload, store::Breather*
   if (payload.size() < kFooterSize) return wrong;
   const std::string_view footer = payload.substr(payload.size() - kFooterSize);
   const std::uint16_t version = version_of(payload);
-  const std::uint16_t newest = level >= commands::kSecondLevel ? kVersionMax : kVersionOfActivity;
-  const bool known = version <= newest || (version == kVersionOfValkey && level >= commands::kSecondLevel);
-  // From level 3 only the value's type counts: a new version usually adds a type and leaves the others as they are.
-  if (!known && level < commands::kThirdLevel) return wrong;
+  const std::uint16_t newest = has(Feature::kRedis74Payloads, level) ? kVersionMax : kVersionOfActivity;
+  const bool known = version <= newest || (version == kVersionOfValkey && has(Feature::kRedis74Payloads, level));
+  // Only the value's type counts: a new version usually adds a type and leaves the others as they are.
+  if (!known && !has(Feature::kRedis8Payloads, level)) return wrong;
   const std::string_view checked = payload.substr(0, payload.size() - 8);
   const auto expected = load_little<std::uint64_t>(footer.data() + 2);
-  const bool has_checksum = expected != 0 || level < commands::kThirdLevel;  // Redis 8.8 can leave it out
+  const bool has_checksum = expected != 0 || !has(Feature::kRedis8Payloads, level);  // Redis 8.8 can leave it out
   if (has_checksum && expected != checksum(checked, breather)) return wrong;
   return payload.substr(0, payload.size() - kFooterSize);
 }

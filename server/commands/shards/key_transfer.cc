@@ -91,7 +91,7 @@ std::unique_ptr<store::Object> load_transferred_object(store::Store& store, Tran
   }
   rdb::Reader reader(bytes, &breather);
   const std::uint8_t type = reader.byte();
-  Result<rdb::Loaded> loaded = rdb::load_value(store, type, reader, breather, kThirdLevel);
+  Result<rdb::Loaded> loaded = rdb::load_value(store, type, reader, breather, first_level_with(Feature::kShards));
   if (!loaded || !reader.at_end()) return nullptr;
   return std::move(loaded->object);
 }
