@@ -100,7 +100,7 @@ TEST(PeerStatus, IsReadByOlderAndByNewerNodes) {
   EXPECT_EQ(read_status(first)->clock_ms, 3U);
   EXPECT_EQ(read_status(first)->unapplied_bytes, 0U);
   std::string later;
-  append_status(later, status, kLongStatusFeature + 1);
+  append_status(later, status, first_level_with(Feature::kLongPeerStatus) + 1);
   EXPECT_EQ(read_status(later)->applied_index, 2U);
   EXPECT_EQ(read_status(later)->unapplied_bytes, status.unapplied_bytes);
   EXPECT_EQ(read_status(later + "fields of a later version")->unapplied_bytes, status.unapplied_bytes);

@@ -9,7 +9,7 @@
 
 namespace redraft::proxy {
 
-// Takes the place of sessions while a shard is below feature level 4. It gives the writes of one client idempotency
+// Takes the place of sessions while a shard lacks kProxySessions. It gives the writes of one client idempotency
 // keys (CLIENT ONCE), so that a write that was in flight when its leader crashed is resent instead of failing with
 // INDOUBT (docs/internals/decisions/0027-proxy-and-shards.md). The client never sees an id, nor an error about one.
 class WriteIds {

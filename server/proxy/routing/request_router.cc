@@ -454,7 +454,7 @@ void RequestRouter::deliver() {
   if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
 }
 
-// ---- Shards below feature level 4
+// ---- Shards without kProxySessions
 
 void RequestRouter::send_id(RequestGroup& group) {
   const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};

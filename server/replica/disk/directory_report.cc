@@ -283,14 +283,14 @@ Status append_configuration(FileSystem& files, wal::DataDirectory& data, Directo
   return file.write(state);
 }
 
-// Appends an entry with the marks of the copy after the entry `last`. Below feature level 3 there are no shards.
+// Appends an entry with the marks of the copy after the entry `last`.
 Status append_marks(FileSystem& files, wal::DataDirectory& data, const DirectoryReport& last,
                     const wal::Identity& identity, const CopyMarks& marks, std::string_view replaced) {
   PayloadWriter writer;
   const std::string group(identity.cluster_id.begin(), identity.cluster_id.end());
   for (const std::string& note : marks.notes(group)) {
     const std::string change = encode_map_change(map_change::NoteMet{note});
-    if (last.feature_level >= commands::kThirdLevel) {
+    if (has(Feature::kShards, last.feature_level)) {
       writer.add({.id = commands::CommandId::kShardMap}, std::array{std::string_view(change)});
     }
   }

@@ -10,13 +10,13 @@ namespace redraft::replica {
 namespace {
 
 struct ChangedDefault {
-  std::uint8_t level;
+  Feature feature;
   std::string_view name;
   std::string_view before;
   std::string_view now;
 };
 constexpr auto kChangedDefaults = std::to_array<ChangedDefault>({
-    {commands::kSecondLevel, "script-steps-max", "4000000000", "300000000"},
+    {Feature::kFewerScriptSteps, "script-steps-max", "4000000000", "300000000"},
 });
 
 }  // namespace
@@ -24,12 +24,12 @@ constexpr auto kChangedDefaults = std::to_array<ChangedDefault>({
 std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level) {
   const std::uint64_t present = store.setting_number(kDefaultsLevel, commands::kFirstLevel);
   const std::string password = store.setting("requirepass").value_or("");
-  const bool must_hash = level >= commands::kFourthLevel && password != local::hashed_requirepass(password);
+  const bool must_hash = has(Feature::kHashedRequirepass, level) && password != local::hashed_requirepass(password);
   if (level <= present && !must_hash) return {};
   std::vector<std::string> words{"0", std::string(kDefaultsLevel),
                                  std::to_string(std::max<std::uint64_t>(level, present))};
   for (const ChangedDefault& one : kChangedDefaults) {
-    if (one.level <= present || one.level > level || store.setting(one.name) != one.before) continue;
+    if (has(one.feature, present) || !has(one.feature, level) || store.setting(one.name) != one.before) continue;
     words.emplace_back(one.name);
     words.emplace_back(one.now);
   }

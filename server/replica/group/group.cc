@@ -255,7 +255,7 @@ void Group::seed_if_bootstrapping() {
   bootstrapping_ = false;
   seeding_ = true;
   if (*settings_.find("initial-slots") == "none") {
-    if (feature_level() >= commands::kThirdLevel) {
+    if (supports(Feature::kShards)) {
       log(commands::CommandId::kShardMap, {encode_map_change(map_change::StartWithoutSlots{})});
     } else {
       host_.log(LogLevel::kWarning, "Ignoring initial-slots none: it requires feature level 3 on all members");
@@ -277,7 +277,7 @@ void Group::seed_if_bootstrapping() {
   // The entry has a lower level until all members have connected. The hashed form then counts as the password itself,
   // so the same entry sets the real one.
   if (!password.empty()) {
-    std::vector<std::string> change = default_password_change(password, commands::kFourthLevel);
+    std::vector<std::string> change = default_password_change(password, first_level_with(Feature::kHashedRequirepass));
     change.insert(change.begin(), "0");
     log(commands::CommandId::kChangeUsers, change);
   }
@@ -354,7 +354,7 @@ void Group::follow_wall_clocks() {
   wall_clocks_checked_us_ = now_.monotonic_us;
   clock_.set_wall_offset(state_.store()->wall_offset_ms());
   const std::optional<std::int64_t> offset_ms = clock_.better_wall_offset(now_, voters());
-  if (!offset_ms || log_.disk_full() || !may_close() || feature_level() < commands::kSecondLevel) return;
+  if (!offset_ms || log_.disk_full() || !may_close() || !supports(Feature::kWallClockCorrection)) return;
   for (; !pipeline_.empty(); close_batch()) {
     if (!raft_has_room()) return;
   }

@@ -98,6 +98,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void serve_archive();
   // Returns the feature level for the next entry: the highest one that every member supports.
   [[nodiscard]] std::uint8_t feature_level() const override;
+  [[nodiscard]] bool supports(Feature feature) const { return has(feature, feature_level()); }
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last sample.
   [[nodiscard]] PeerStatus status();
   [[nodiscard]] MachineMemory& machine_memory() { return machine_memory_; }

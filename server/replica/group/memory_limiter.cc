@@ -95,7 +95,7 @@ MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t
 // Logs a new ceiling for the memory budget, if it differs noticeably from the last one. Memory that eviction can free
 // counts as available, up to maxmemory, because a full cache must be able to run SUNIONSTORE.
 void MemoryLimiter::grant(std::uint64_t uncharged) {
-  if (!has_limit() || !group_.leading() || group_.feature_level() < commands::kThirdLevel) return;
+  if (!has_limit() || !group_.leading() || !has(Feature::kMemoryBudget, group_.feature_level())) return;
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);
@@ -105,8 +105,8 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
   const std::int64_t ceiling = state_.memory_budget().ceiling_for(bytes);
   const auto tolerance = static_cast<std::int64_t>(limit.margin() / 16);
   Grant wanted{.ceiling = ceiling};
-  const bool is_fourth_level = group_.feature_level() >= commands::kFourthLevel;
-  if (is_fourth_level) {
+  const bool charges_net_growth = has(Feature::kNetGrowthBudget, group_.feature_level());
+  if (charges_net_growth) {
     wanted.per_write = eviction_.evicts() ? static_cast<std::int64_t>(available) : 0;
     wanted.refunds_above = state_.memory_budget().charged() + tolerance;
   }
@@ -119,7 +119,7 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
                    .per_write = std::max<std::int64_t>(wanted.per_write - tolerance / 2, 0),
                    .refunds_above = wanted.refunds_above - tolerance / 2};
   std::vector<std::string> words{"grant", std::to_string(limit.bytes), std::to_string(granted_->ceiling)};
-  if (is_fourth_level) {
+  if (charges_net_growth) {
     words.insert(words.end(), {std::to_string(granted_->per_write), std::to_string(granted_->refunds_above)});
   }
   group_.log(commands::CommandId::kGrantMemory, words);

@@ -27,7 +27,7 @@ std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Sessi
 // Keeps the password of requirepass out of the log. Only the leader can do that, because only it knows the level.
 std::uint64_t Group::log_settings(const CommandHeader& header, Arguments arguments, SessionId writer) {
   std::vector<std::string> words(arguments.begin(), arguments.end());
-  for (std::size_t i = 1; i + 1 < words.size() && feature_level() >= commands::kFourthLevel; i += 2) {
+  for (std::size_t i = 1; i + 1 < words.size() && supports(Feature::kHashedRequirepass); i += 2) {
     if (words[i] == "requirepass") words[i + 1] = local::hashed_requirepass(words[i + 1]);
   }
   return log_unchanged(header, std::vector<std::string_view>(words.begin(), words.end()), writer);

@@ -352,8 +352,8 @@ void Snapshots::send(std::uint64_t to, Sending& sending) {
   // Pieces that still wait for a slow link are not lost.
   const std::uint64_t unsent = peers_.unsent_bulk(to);
   if (unsent <= kPieceSize) sending.window.check_timeout(now_.monotonic_us);
-  // Earlier releases drop a piece that arrives while they store another.
-  const std::uint32_t pieces_max = peers_.view(to).features >= commands::kThirdLevel ? TransferWindow::kPiecesMax : 1;
+  const std::uint32_t pieces_max =
+      has(Feature::kSnapshotWindow, peers_.view(to).features) ? TransferWindow::kPiecesMax : 1;
   while (const std::optional<std::uint64_t> offset = sending.window.begin_read(pieces_max, unsent)) {
     BulkRequest request{.kind = BulkRequest::Kind::kRead};
     request.node = to;

@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "server/commands/acl.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/local/key_sizes.h"
 #include "server/replica/local/node_view.h"
 #include "server/replica/local/shards.h"
@@ -86,8 +87,8 @@ class Actions {
   // The replicated value of a setting with Scope::kCluster; nothing while the store has none, then the file's counts.
   [[nodiscard]] virtual std::optional<std::string> cluster_setting(std::string_view name) const = 0;
 
-  // Returns false if this group, or another shard of its cluster, is below feature level 4.
-  [[nodiscard]] virtual bool all_at_fourth_level() const { return false; }
+  // Returns false if this group, or another shard of its cluster, lacks the feature (see ShardServices).
+  [[nodiscard]] virtual bool all_shards_have(Feature /*feature*/) const { return false; }
   // Returns nullptr unless this group is a member of a sharded cluster.
   [[nodiscard]] virtual ShardCommands* shard_commands() { return nullptr; }
 

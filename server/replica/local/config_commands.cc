@@ -56,21 +56,22 @@ std::string_view directive_to_blame(std::span<const std::string_view> changed, c
 
 // Returns why the cluster cannot use this canonical value now, or an empty string if it can.
 std::string_view why_unusable(LocalContext& context, std::string_view name, std::string_view value) {
-  if (name == "import-mode" && value == "yes" && context.actions.view().applied_level < commands::kThirdLevel) {
+  if (name == "import-mode" && value == "yes" && !has(Feature::kImportMode, context.actions.view().applied_level)) {
     return "it needs feature level 3";
   }
   // A leader of an older release would evict nothing.
   if (name == "maxmemory-policy" && value.ends_with("-lrm") &&
-      std::max(context.actions.view().applied_level, context.actions.view().proposed_level) < commands::kThirdLevel) {
+      !has(Feature::kLrmEviction,
+           std::max(context.actions.view().applied_level, context.actions.view().proposed_level))) {
     return "this policy needs feature level 3";
   }
   if (name == "requirepass" && is_hashed_requirepass(value) &&
-      context.actions.view().applied_level < commands::kFourthLevel) {
+      !has(Feature::kHashedRequirepass, context.actions.view().applied_level)) {
     return "a hashed password needs feature level 4";
   }
   // A shard of an older release would not adopt the value.
   if (!find_directive(name)->search_record.empty() && has_several_shards(context.actions) &&
-      !context.actions.all_at_fourth_level()) {
+      !context.actions.all_shards_have(Feature::kSharedSettings)) {
     return "it needs feature level 4 on all shards. Use FT.CONFIG SET";
   }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
@@ -81,7 +82,8 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
 
 // Returns true if this node setting is to be set on all nodes, because its client sees them as one Redis.
 bool is_set_for_all(LocalContext& context, const Directive& directive) {
-  return context.session.proxy.active && can_be_shared(directive) && context.actions.all_at_fourth_level();
+  return context.session.proxy.active && can_be_shared(directive) &&
+         context.actions.all_shards_have(Feature::kSharedSettings);
 }
 
 // Returns why a client that sees several shards as one Redis may not change this directive, or an empty string.
@@ -91,7 +93,8 @@ std::string_view why_not_for_all_shards(LocalContext& context, const Directive& 
   if (!can_be_shared(directive)) return "each node has its own value. Set it at the main port of each node";
   // During an upgrade, the proxy sends this one to the leader of every shard, as release 0.3.0 did.
   if (directive.name == "notify-keyspace-events" && !context.in_transaction) return {};
-  return context.actions.all_at_fourth_level() ? "" : "at the proxy port it needs feature level 4 on all shards";
+  if (context.actions.all_shards_have(Feature::kSharedSettings)) return {};
+  return "at the proxy port it needs feature level 4 on all shards";
 }
 
 // Returns the arguments of CONFIG SET, with each `from-config NAME` replaced by that name and its configured value.
@@ -170,8 +173,9 @@ void config_set(LocalContext& context) {
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->stored_name(), *text);
     const std::string shared = shared_setting_name(*directives[n]);
     // A follower may not have applied the stored value yet.
-    const bool may_be_stored =
-        can_be_shared(*directives[n]) && context.actions.all_at_fourth_level() && context.actions.view().leader != 0;
+    const bool may_be_stored = can_be_shared(*directives[n]) &&
+                               context.actions.all_shards_have(Feature::kSharedSettings) &&
+                               context.actions.view().leader != 0;
     if (reverts(n) && (may_be_stored || is_stored(*directives[n]))) {
       replicated.emplace_back(shared, "");
     } else if (!reverts(n) && is_set_for_all(context, *directives[n])) {
@@ -183,7 +187,7 @@ void config_set(LocalContext& context) {
   if (context.change != nullptr) {
     if (replicated.size() != directives.size()) return;
     // Only the leader queues such a change, so this node knows the level of the transaction's entry.
-    if (password != replicated.end() && context.actions.view().proposed_level >= commands::kFourthLevel) {
+    if (password != replicated.end() && has(Feature::kHashedRequirepass, context.actions.view().proposed_level)) {
       password->second = hashed_requirepass(password->second);
     }
     *context.change = {"config", "set"};

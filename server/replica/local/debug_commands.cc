@@ -39,7 +39,7 @@ void populate(LocalContext& context) {
 void let_scripts_debug(LocalContext& context) {
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
   const NodeView view = context.actions.view();
-  if (view.loading || std::max(view.applied_level, view.proposed_level) < commands::kThirdLevel) {
+  if (view.loading || !has(Feature::kRedis8Scripts, std::max(view.applied_level, view.proposed_level))) {
     return context.reply.error("ERR DEBUG SET-DISABLE-DENY-SCRIPTS needs a running cluster at feature level 3");
   }
   const bool allowed = resp::parse_int64(context.arguments[2]).value_or(0) != 0;

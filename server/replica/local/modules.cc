@@ -9,7 +9,7 @@
 namespace redraft::replica::local {
 
 std::span<const commands::BuiltInModule> available_modules(const NodeView& view) {
-  if (std::max(view.applied_level, view.proposed_level) < commands::kThirdLevel) return {};
+  if (!has(Feature::kModules, std::max(view.applied_level, view.proposed_level))) return {};
   return commands::kBuiltInModules;
 }
 

@@ -47,10 +47,10 @@ void cluster_poison(LocalContext& context) {
 void debug_poison(LocalContext& context) {
   const std::optional<DebugPoison> poison = DebugPoison::parse(context.arguments);
   if (!poison) return context.reply.error(kSyntaxError);
-  if (poison->read_word && context.actions.view().proposed_level < commands::kFourthLevel) {
+  if (poison->read_word && !has(Feature::kPoisonReads, context.actions.view().proposed_level)) {
     return context.reply.error("ERR DEBUG POISON with READ needs feature level 4 on all members");
   }
-  if (context.actions.view().proposed_level < commands::kThirdLevel) {
+  if (!has(Feature::kPoisonRecovery, context.actions.view().proposed_level)) {
     return context.reply.error("ERR DEBUG POISON needs feature level 3 on all members");
   }
   if (context.change != nullptr) return context.change->assign(context.arguments.begin(), context.arguments.end());

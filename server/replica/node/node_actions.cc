@@ -67,8 +67,8 @@ void NodeActions::password_accepted(std::string_view password) {
   }
 }
 
-bool NodeActions::all_at_fourth_level() const {
-  return node_.shard_services().all_at_fourth_level();
+bool NodeActions::all_shards_have(Feature feature) const {
+  return node_.shard_services().all_shards_have(feature);
 }
 
 local::ShardCommands* NodeActions::shard_commands() {
@@ -531,7 +531,7 @@ std::vector<std::string> NodeActions::keys_in_slot(std::uint32_t slot, std::uint
 std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
-  return state.store()->digest(state.breather(), state.applied_level() < commands::kSecondLevel);
+  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce));
 }
 
 std::string NodeActions::value_digest(std::uint32_t db, std::string_view key) {

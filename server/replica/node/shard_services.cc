@@ -16,7 +16,7 @@ constexpr char kShardRelayFrame = 3;
 constexpr char kShardReportsFrame = 4;     // from the leader, with the reports of all shards
 constexpr char kVolunteerFrame = 5;        // to the leader, with the machine of a follower that is willing to lead
 constexpr char kOlderShardFrame = 9;       // from the leader, while another shard is below feature level 4
-constexpr char kShardHttpPortsFrame = 12;  // from the leader, before the reports; from feature level 4
+constexpr char kShardHttpPortsFrame = 12;  // from the leader, before the reports; needs kShardHttpPorts
 constexpr std::uint64_t kOlderShardAssumed_us = 3'000'000;
 // A batch is not sent to a member while this many bytes are waiting to be sent to it. The member detects the gap.
 constexpr std::size_t kShardRelayUnsentMax = std::size_t{64} << 20;
@@ -60,13 +60,15 @@ bool ShardServices::several() const {
   return node_.group().state().store() != nullptr && calls_.shard().several;
 }
 
-bool ShardServices::all_at_fourth_level() const {
-  if (node_.group().feature_level() < commands::kFourthLevel) return false;
+bool ShardServices::all_shards_have(Feature feature) const {
+  ensure(first_level_with(feature) == first_level_with(Feature::kOlderShardNotice), "followers learn of this level");
+  if (!node_.group().supports(feature)) return false;
   if (!several()) return true;
   if (!node_.group().leading()) return calls_.now_us() >= older_shard_until_us_;
   const ShardNetwork& network = node_.shard_network();
   return std::ranges::none_of(network.shards(), [&](ShardId shard) {
-    return shard != calls_.shard().self && network.level_of(shard) == commands::kThirdLevel;
+    const std::uint32_t level = network.level_of(shard);
+    return shard != calls_.shard().self && has(Feature::kShards, level) && !has(feature, level);
   });
 }
 
@@ -103,11 +105,11 @@ void ShardServices::tick() {
     const std::string frame = kShardReportsFrame + control_plane.reports().encode_all();
     const std::string ports = control_plane.reports().encode_http_ports();
     for (const raft::Member& member : consensus.configuration().members()) {
-      const bool takes_ports = node_.peers().view(member.id.value).features >= commands::kFourthLevel;
+      const bool takes_ports = has(Feature::kShardHttpPorts, node_.peers().view(member.id.value).features);
       if (takes_ports && !ports.empty()) send(member.id, kShardHttpPortsFrame + ports);
       send(member.id, frame);
     }
-    if (node_.group().feature_level() >= commands::kFourthLevel && !all_at_fourth_level()) {
+    if (node_.group().supports(Feature::kOlderShardNotice) && !all_shards_have(Feature::kOlderShardNotice)) {
       for (const raft::Member& member : consensus.configuration().members()) send(member.id, {kOlderShardFrame});
     }
   } else if (spread_.volunteers()) {
@@ -181,14 +183,14 @@ void ShardServices::publish(std::string_view channel, std::string_view message, 
   if (!several() || (applied && node_.group().state().applied_term().value != led_term_)) return;
   if (!sharded && !channel.starts_with(kChannelMark)) return publisher_.publish(channel, message);
   // Proxied clients subscribe to shard channels at the home shard, and publish on them from any shard.
-  if (sharded && !all_at_fourth_level()) return;
+  if (sharded && !all_shards_have(Feature::kHomeShardChannels)) return;
   const char kind = sharded ? kMarkedShardChannel : kMarkedPlainChannel;
   publisher_.publish(fmt::format("{}{}{}", kChannelMark, kind, channel), message);
 }
 
 bool ShardServices::count_home_receivers(std::string_view channel, bool sharded,
                                          std::function<void(std::uint64_t count)> finish) {
-  if (!all_at_fourth_level() || calls_.now_us() < ask_home_at_us_) return false;
+  if (!all_shards_have(Feature::kHomeShardChannels) || calls_.now_us() < ask_home_at_us_) return false;
   const auto answered = [this, then = std::move(finish)](const CallReply& reply) {
     if (!reply.is_done()) ask_home_at_us_ = calls_.now_us() + kReceiverCountPause_us;
     then(reply.result<std::uint64_t>().value_or(0));

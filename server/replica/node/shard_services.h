@@ -51,8 +51,9 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
 
   // Returns true if the cluster has other shards.
   [[nodiscard]] bool several() const;
-  // Returns false if this shard, or as far as this node knows another one, is below feature level 4.
-  [[nodiscard]] bool all_at_fourth_level() const;
+  // Returns false if this shard, or as far as this node knows another one, lacks the feature. The feature must have
+  // the level of kOlderShardNotice, because followers learn of no other level.
+  [[nodiscard]] bool all_shards_have(Feature feature) const;
 
  private:
   struct CountReceivers;

@@ -69,13 +69,11 @@ inline constexpr auto kStatusFields =
                    &PeerStatus::version,         &PeerStatus::commit,        &PeerStatus::http_port,
                    &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us,
                    &PeerStatus::drained,         &PeerStatus::impaired});
-// The first release has this many status fields and ignores a longer status. Later releases, recognized by the feature
-// level in their handshake, accept a longer status and ignore the fields that they do not know.
+// The first release has this many status fields and ignores a longer status.
 inline constexpr std::size_t kFirstStatusFields = 3;
-inline constexpr std::uint32_t kLongStatusFeature = commands::kSecondLevel;
 
-inline void append_status(std::string& to, const PeerStatus& status, std::uint32_t peers_feature) {
-  std::size_t count = peers_feature >= kLongStatusFeature ? kStatusFields.size() : kFirstStatusFields;
+inline void append_status(std::string& to, const PeerStatus& status, std::uint32_t peer_level) {
+  std::size_t count = has(Feature::kLongPeerStatus, peer_level) ? kStatusFields.size() : kFirstStatusFields;
   while (count > kFirstStatusFields + 1 && status.*kStatusFields[count - 1] == 0) --count;
   for (std::size_t i = 0; i < count; ++i) append_little<std::uint64_t>(to, status.*kStatusFields[i]);
 }

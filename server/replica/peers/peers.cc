@@ -277,7 +277,7 @@ void Peers::update_keepalives() {
     for (const Lane lane : {Lane::kControl, Lane::kBulk}) {
       const PeerLink* link = table_.sending_link(node, lane);
       if (link == nullptr) continue;
-      keepalives.push_back({link->id, frame.header, link->peer.features.highest >= commands::kFourthLevel});
+      keepalives.push_back({link->id, frame.header, has(Feature::kPoisonReads, link->peer.features.highest)});
     }
   }
   host_.set_keepalives(std::move(keepalives));
@@ -345,7 +345,7 @@ bool Peers::ask_transfer(std::uint64_t leader, std::uint64_t to_node) {
 }
 
 bool Peers::ask_drain(std::uint64_t node, bool drained) {
-  return view(node).features >= commands::kFourthLevel &&
+  return has(Feature::kDrain, view(node).features) &&
          table_.send_to(node, kDrain, std::string(1, drained ? '\1' : '\0'));
 }
 
@@ -362,21 +362,21 @@ bool Peers::report_audit(std::uint64_t leader, std::uint64_t index, std::string_
 
 void Peers::send_halt_report(std::uint64_t node, std::string_view report) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && link->peer.features.highest >= commands::kThirdLevel) {
+  if (link != nullptr && has(Feature::kPoisonRecovery, link->peer.features.highest)) {
     table_.send(link->id, kHaltReport, report);
   }
 }
 
 void Peers::send_poison_reads(std::uint64_t node, std::string_view reads) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && link->peer.features.highest >= commands::kFourthLevel) {
+  if (link != nullptr && has(Feature::kPoisonReads, link->peer.features.highest)) {
     table_.send(link->id, kPoisonReads, reads);
   }
 }
 
 void Peers::send_identity_report(std::uint64_t node, std::string_view report) {
   const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && link->peer.features.highest >= commands::kFourthLevel) {
+  if (link != nullptr && has(Feature::kIdentityReports, link->peer.features.highest)) {
     table_.send(link->id, kIdentityReport, report);
   }
 }

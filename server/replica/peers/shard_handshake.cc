@@ -27,7 +27,7 @@ bool Peers::receive_shard_hello(PeerLink& link) {
     send_handshake(link, true);
     return true;
   }
-  if (link.dialled_node >= kContactBase && other_group && peer.features.highest < commands::kThirdLevel) {
+  if (link.dialled_node >= kContactBase && other_group && !has(Feature::kShards, peer.features.highest)) {
     refuse(link, std::string(kPeerLacksShards));
     return true;
   }

@@ -9,12 +9,11 @@
 
 namespace redraft::replica {
 
-// Returns the ACL verdict that holds for a command in an entry of feature level `level`. Below level 3, the key of a
-// PFMERGE without source keys is not checked.
+// Returns the ACL verdict that holds for a command in an entry of feature level `level`.
 [[nodiscard]] inline commands::AclVerdict verdict_at_level(commands::AclVerdict verdict, std::uint8_t level,
                                                            const commands::Command& command,
                                                            std::span<const std::string_view> arguments) {
-  const bool is_unchecked = level < commands::kThirdLevel && verdict.denial == commands::AclDenial::kKey &&
+  const bool is_unchecked = !has(Feature::kPfmergeKeyAcl, level) && verdict.denial == commands::AclDenial::kKey &&
                             command.id == commands::CommandId::kPfmerge && arguments.size() == 2;
   return is_unchecked ? commands::AclVerdict{} : verdict;
 }

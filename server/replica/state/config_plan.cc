@@ -145,8 +145,8 @@ class ConfigPlanner {
                        (has_line || user.passwords.size() == 1);
     if (locks_ || (changed(kPasswordLine) && !exact)) {
       if (!locks_) explain(kPasswordLine, "setting it");
-      if (local::is_hashed_requirepass(password_) && store_.feature_level() < commands::kFourthLevel) {
-        change_user(default_password_change(password_, commands::kFourthLevel));
+      if (local::is_hashed_requirepass(password_) && !has(Feature::kHashedRequirepass, store_.feature_level())) {
+        change_user(default_password_change(password_, first_level_with(Feature::kHashedRequirepass)));
       } else {
         set(kPasswordLine, password_);
       }

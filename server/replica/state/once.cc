@@ -26,8 +26,8 @@ std::uint64_t StateMachine::wall_ms() const {
 }
 
 store::IdempotencyTable::Policy StateMachine::id_policy() const {
-  return applied_level() >= commands::kThirdLevel ? store::IdempotencyTable::Policy::kSeparateLimits
-                                                  : store::IdempotencyTable::Policy::kOneLimit;
+  return has(Feature::kSeparateIdLimits) ? store::IdempotencyTable::Policy::kSeparateLimits
+                                         : store::IdempotencyTable::Policy::kOneLimit;
 }
 
 store::IdempotencyTable::Use StateMachine::look_up_id(const store::IdempotencyTable::Id& id,

@@ -16,7 +16,7 @@ struct SessionMark {
   std::uint64_t confirmed = 0;  // the proxy has the replies up to this request
   bool resp3 = false;
   bool reply_is_local = false;  // only the client's own node can produce the reply
-  bool may_defer = false;       // the proxy can send the request again; only from feature level 5 on
+  bool may_defer = false;       // the proxy can send the request again; needs kSessionReplyBudget
 
   static constexpr std::uint64_t kResp3 = 8;
   static constexpr std::uint64_t kReplyIsLocal = 16;
@@ -55,7 +55,7 @@ inline constexpr std::string_view kReplies = "replies";
 // The second argument is the session's term.
 inline constexpr std::string_view kClose = "close";
 inline constexpr std::string_view kEnd = "end";
-// From feature level 5 on. The second argument is a script that the connection has sent with EVAL or EVAL_RO.
+// Needs kCachedProxyScripts. The second argument is a script that the connection has sent with EVAL or EVAL_RO.
 inline constexpr std::string_view kScript = "script";
 }  // namespace session_change
 

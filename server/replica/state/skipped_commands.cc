@@ -141,14 +141,14 @@ void SkippedCommands::add(store::Store& store, const SkipDecision& decision, con
                           Arguments arguments) {
   ++total_;
   const std::optional<std::uint64_t> cause =
-      store.feature_level() >= commands::kFourthLevel ? cause_of_entry(header.id, arguments, true) : std::nullopt;
+      has(Feature::kCrossShardSkips, store.feature_level()) ? cause_of_entry(header.id, arguments, true) : std::nullopt;
   recent_.push_back({decision, header.id, cause ? *cause : fingerprint_of(header, arguments)});
   // A skipped command stays in the list until its decision's entry is applied, because `contains` must find it then.
   // From level 4 it also stays while it is refused, or a client that retries many commands in turn would crash the
   // nodes forever. The list remains short, because each of its commands has caused an outage within the last hour.
   const auto may_forget = [&](const Skipped& oldest) {
     const bool is_refused = store.clock_ms() < refused_until_ms(oldest);
-    return oldest.decided_ms != 0 && !(is_refused && store.feature_level() >= commands::kFourthLevel);
+    return oldest.decided_ms != 0 && !(is_refused && has(Feature::kLastingSkips, store.feature_level()));
   };
   while (recent_.size() > kSkippedKept && may_forget(recent_.front())) recent_.erase(recent_.begin());
   save(store);

@@ -94,21 +94,17 @@ StateMachine::Effects& StateMachine::apply(const raft::Entry& entry, const Paylo
   record_->begin_entry(applied_.value);
   if (payload != nullptr) {
     store_->set_feature_level(payload->header.feature_level);
-    if (applied_level() >= commands::kFifthLevel) {
-      store_->session_table().begin_charging();
-      store_->replicate_change_history();
-    }
+    if (has(Feature::kSessionReplyBudget)) store_->session_table().begin_charging();
+    if (has(Feature::kExactWatch)) store_->replicate_change_history();
     store_->begin_entry(entry.index.value, payload->header.clock_ms);
     store_->seed_hashes(payload->header.seed);
-    if (applied_level() >= commands::kSecondLevel) {
-      store_->idempotency_table().forget(wall_ms(), id_policy());
-    }
+    if (has(Feature::kClientOnce)) store_->idempotency_table().forget(wall_ms(), id_policy());
     store_->session_table().expire(store_->clock_ms());
     if (entry.type == raft::EntryType::kTermStart) {
       store_->session_table().begin_term(entry.term.value, store_->clock_ms());
       // Drop the blocked clients and incomplete fragments from earlier terms.
       store_->waiters().clear();
-      if (applied_level() >= commands::kSecondLevel) store_->idempotency_table().end_all_waits();
+      if (has(Feature::kClientOnce)) store_->idempotency_table().end_all_waits();
       fragments_.clear();
       shard_entries_.begin_term();
     }
@@ -356,7 +352,7 @@ void StateMachine::skip(const Applied& command, const SkipDecision& decision, re
   std::string encoded = fragments_.take(command.caller());
   const std::uint64_t offset = command.header.details[1];
   std::optional<ShardStep> begun;  // the step that this fragment belongs to
-  if (command.header.id == CommandId::kFragment && applied_level() >= commands::kFourthLevel) {
+  if (command.header.id == CommandId::kFragment && has(Feature::kCrossShardSkips)) {
     begun = read_step_head(offset == 0 ? command.arguments[2] : std::string_view(encoded));
   }
   if (command.header.id == CommandId::kFragment && command.arguments[1] == "1" && offset == encoded.size()) {
@@ -404,13 +400,13 @@ void StateMachine::change_settings(commands::Context& context) {
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
     store_->set_setting(context.arguments[i], context.arguments[i + 1]);
     if (context.arguments[i] == "requirepass") set_default_password(context.arguments[i + 1]);
-    if (context.arguments[i] == "databases") store_->adopt_database_count(applied_level() >= commands::kThirdLevel);
+    if (context.arguments[i] == "databases") store_->adopt_database_count(has(Feature::kFewerDatabases));
   }
   // An entry of a lower level, or a catalog from a shard at such a level, may have stored the password itself.
-  if (const auto password = store_->setting("requirepass"); password && applied_level() >= commands::kFourthLevel) {
+  if (const auto password = store_->setting("requirepass"); password && has(Feature::kHashedRequirepass)) {
     store_->set_setting("requirepass", local::hashed_requirepass(*password));
   }
-  if (applied_level() >= commands::kThirdLevel) store_->pause_expiry(store_->setting("import-mode") == "yes");
+  if (has(Feature::kImportMode)) store_->pause_expiry(store_->setting("import-mode") == "yes");
   adopt_dispute();
   memory_budget_.save(*store_);
   memory_budget_.load(*store_);
@@ -472,7 +468,7 @@ std::string StateMachine::digest_of(const AuditRange& range) {
   std::string unfinished;
   for (const auto& [origin, bytes] : fragments_.all()) unfinished += encode_fragment(origin, bytes);
   unfinished += store_->setting(store::Store::kMemoryBudget).value_or("");
-  return store_->digest_of_rest(unfinished, applied_level() < commands::kSecondLevel);
+  return store_->digest_of_rest(unfinished, !has(Feature::kClientOnce));
 }
 
 void StateMachine::judge(const commands::Context& context, std::uint64_t from) {

@@ -131,7 +131,7 @@ bool StateMachine::watched_changed(std::string_view seen) const {
 }
 
 store::Change StateMachine::check_watched(const commands::Context& context, std::string_view seen) const {
-  if (context.applying && context.level < commands::kFifthLevel) {
+  if (context.applying && !context.has(Feature::kExactWatch)) {
     return watched_changed(seen) ? store::Change::kYes : store::Change::kNo;
   }
   commands::WatchCheck check(*store_);
@@ -160,7 +160,7 @@ void StateMachine::run_transaction(commands::Context& context) {
     return;
   }
   replicating_ = batch.has_value();
-  context.from_source = replicating_ && context.level >= commands::kThirdLevel;
+  context.from_source = replicating_ && context.has(Feature::kSourceExemptions);
   commands::MemoryBudget* const budget = commands::net_growth_budget(context);
   const bool is_charged = budget != nullptr && memory_use_of(context.arguments[2], breather_).open_ended;
   const commands::MemoryBudget::ExtraMargin margin(is_charged ? budget : nullptr);
@@ -212,7 +212,7 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     ensure(command != nullptr, "a queued command is in the table of every node that applies it");
     context.db = db;
     if (command->id == CommandId::kSelect) {
-      if (context.level >= commands::kThirdLevel && refuse_queued(context, *command, arguments)) continue;
+      if (context.has(Feature::kAclDatabases) && refuse_queued(context, *command, arguments)) continue;
       db = select_queued(*store_, arguments, context.reply, db);
       continue;
     }

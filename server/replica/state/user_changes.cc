@@ -109,7 +109,7 @@ std::vector<UserChange> user_changes(std::span<const raft::Entry> entries) {
 
 std::vector<std::string> default_password_change(std::string_view value, std::uint8_t level) {
   const std::string hash =
-      level >= commands::kFourthLevel ? local::requirepass_hash(value) : local::password_hash(value);
+      has(Feature::kHashedRequirepass, level) ? local::requirepass_hash(value) : local::password_hash(value);
   return {"setuser", "default", "resetpass", value.empty() ? "nopass" : "#" + hash};
 }
 

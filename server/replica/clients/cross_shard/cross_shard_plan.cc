@@ -39,7 +39,7 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
 SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, const store::ShardState& shards,
                             const std::vector<ShardId>& all, const ShardNetwork& network) {
   const auto owner_of = [&shards](std::string_view key) { return owner_of_slot(shards, store::slot_of(key)); };
-  const auto is_current = [&](const auto& share) { return network.level_of(share.first) >= commands::kFourthLevel; };
+  const auto is_current = [&](const auto& share) { return has(Feature::kMixedForm, network.level_of(share.first)); };
   // A flush at the main port deletes only this shard's keys. The other shards take part to drop the search indexes.
   return {owner_of, shards.self, all.empty() || session.proxy.active ? all : std::vector{shards.self},
           std::ranges::all_of(plan.shares, is_current)};
@@ -49,7 +49,7 @@ SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, 
 void plan_read(CrossShardPlan& plan, const Session& session, const Command& command,
                CrossShardPlan::Arguments arguments, const SplitPlan::Layout& layout) {
   plan.form = CrossShardPlan::Form::kRead;
-  if (!layout.fourth_level) return;
+  if (!layout.has_mixed_form) return;
   if (command.uses.first != commands::KeyUse::kWhole) {
     plan.split = SplitPlan::of_command(command, arguments, session.db, layout);
   }
@@ -72,7 +72,7 @@ void plan_locks(CrossShardPlan& plan, const Session& session, const Command& com
     plan.split = SplitPlan::of_transaction(session.transaction.commands, session.db, db_count, layout);
   }
   if (plan.split) plan.form = CrossShardPlan::Form::kSplit;
-  if (plan.split || !layout.all.empty() || !layout.fourth_level) return;
+  if (plan.split || !layout.all.empty() || !layout.has_mixed_form) return;
   plan.mixed = is_transaction ? MixedPlan::of_transaction(session.transaction.commands, session.db, db_count, layout)
                               : MixedPlan::of_command(command, arguments, session.db, layout);
   if (!plan.mixed) return;

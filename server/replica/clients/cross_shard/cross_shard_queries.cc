@@ -51,7 +51,7 @@ std::vector<std::string> scripts_to_share(std::span<const ShardStep> answers) {
 void CrossShardCommands::begin_query(Request& request, Attempts::Requests& requests) {
   Query& query = request.query;
   query.is_confirmed = counts_keys(*request.command) && std::ranges::all_of(requests, [this](const auto& one) {
-                         return protocol_.network().level_of(one.first) >= commands::kFourthLevel;
+                         return has(Feature::kConfirmedCounts, protocol_.network().level_of(one.first));
                        });
   for (auto& [shard, step] : requests) {
     step.last = query.is_confirmed;

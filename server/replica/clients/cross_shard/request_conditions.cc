@@ -210,7 +210,7 @@ RequestConditions plan_commit(CrossShardPlan& plan, Findings findings, const Ses
   }
   if (findings.is_aborted()) return RequestConditions::of_abort(session, plan, id_shard);
   const bool may_split_scripts = command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather &&
-                                 state.applied_level() >= commands::kFourthLevel && !findings.gathers_scripts;
+                                 state.has(Feature::kSplitScripts) && !findings.gathers_scripts;
   if (may_split_scripts && !planted::is(planted::Bug::kScriptsRunByHalf)) split_by_scripts(plan, session, state);
   return {session, command, arguments, plan, id_shard, state};
 }

@@ -47,7 +47,7 @@ bool ShardGate::has_recent_lock(bool (*matters)(const store::Lock&), std::uint64
     const auto& [id, lock] = held;
     if (lock.index > index || !matters(lock)) return false;
     return channel.age_us(id, lock) < LockAges::kStuck_us || planted::is(planted::Bug::kScanWaitsForStuckLock) ||
-           (matters == is_lock_on_keys && channel.level_of(id.shard) < commands::kFourthLevel);
+           (matters == is_lock_on_keys && !has(Feature::kStuckLocks, channel.level_of(id.shard)));
   });
 }
 

@@ -96,7 +96,7 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
     append(owner, command.id, arguments);
     return true;
   }
-  const bool splits_read = layout.fourth_level && command.split == commands::Split::kByKey;
+  const bool splits_read = layout.has_mixed_form && command.split == commands::Split::kByKey;
   if (!commands::is_split_write(command) && !splits_read) return false;
   const std::vector<Piece> pieces = layout.divide(command, arguments, positions);
   for (const Piece& piece : pieces) append(piece.shard, command.id, piece.arguments);

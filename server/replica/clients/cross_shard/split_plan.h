@@ -34,7 +34,7 @@ class SplitPlan {
     OwnerOf owner_of;
     store::ShardId home = store::kNoShard;  // runs the commands without keys
     std::vector<store::ShardId> all = {};   // if not empty, these shards run the commands that mean all shards
-    bool fourth_level = false;              // all of the request's shards have it; only then are reads divided
+    bool has_mixed_form = false;            // all of the request's shards have kMixedForm; only then are reads divided
     bool splits_scripts = false;            // a script with keys on one shard runs there (script_shares.h)
 
     // Returns the shard that has all keys at these positions, or kSeveralShards.

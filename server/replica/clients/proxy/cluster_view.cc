@@ -48,7 +48,7 @@ std::string ClusterView::describe_shards(const Session& session) const {
   if (store == nullptr || !store->shards().several) return {};
   const store::ShardState& state = store->shards();
   const std::vector<ShardId> shards = shard_network_.shards();
-  const bool lacks_sessions = group_.state().applied_level() < commands::kFourthLevel || proofs_.expects_old_proxies();
+  const bool lacks_sessions = !group_.state().has(Feature::kProxySessions) || proofs_.expects_old_proxies();
   const bool gives_ids = lacks_sessions && !session.proxy.watches && *settings_.find("proxy-retry-writes") == "yes";
   std::string text =
       fmt::format("{} {} {} {} {} {}", state.self, shard_network_.home(), *settings_.find("proxy-pipeline-order"),

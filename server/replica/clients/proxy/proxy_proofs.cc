@@ -86,7 +86,7 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     error = kNotAProxyError;
   } else if (has_proof) {
     error = check_proof(session, proof);
-    if (error.empty() && asks_to_watch && lacks_level(commands::kFifthLevel)) error = kWrongLevelError;
+    if (error.empty() && asks_to_watch && any_shard_lacks(Feature::kStandaloneProxy)) error = kWrongLevelError;
   } else if (!session.address().link_identities.empty()) {
     // Either shard may have left the cluster since the link was proven.
     if (!check_identities(session.address().link_identities).empty()) error = kNotAProxyError;
@@ -149,7 +149,7 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   if (own.empty()) return kNotAProxyError;
   if (identities.starts_with(kStandaloneIdentity)) {  // it expects no identity while it only asks for the leader
     if (to != from && group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
-    return group_.feature_level() < commands::kFifthLevel ? kWrongLevelError : std::string_view();
+    return group_.supports(Feature::kStandaloneProxy) ? std::string_view() : kWrongLevelError;
   }
   if (!planted::is(planted::Bug::kLinkWithoutIdentity)) {
     if (group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
@@ -177,11 +177,11 @@ std::uint64_t ProxyProofs::ticket_for(const Session& session, const store::Sessi
   return ticket_for(session, fmt::format("session {} {} {}", group, key.term, key.connection));
 }
 
-bool ProxyProofs::lacks_level(std::uint32_t level) const {
-  return group_.feature_level() < level || std::ranges::any_of(shard_network_.shards(), [this, level](ShardId shard) {
-           const ShardNetwork::Identity identity = shard_network_.identity_of(shard);
-           return !identity.text.empty() && identity.level < level;
-         });
+bool ProxyProofs::any_shard_lacks(Feature feature) const {
+  return !group_.supports(feature) || std::ranges::any_of(shard_network_.shards(), [this, feature](ShardId shard) {
+    const ShardNetwork::Identity identity = shard_network_.identity_of(shard);
+    return !identity.text.empty() && !has(feature, identity.level);
+  });
 }
 
 // The list has an identity and the lowest feature level that its leader may have, first for this node's group and then

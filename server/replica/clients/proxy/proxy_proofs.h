@@ -33,12 +33,11 @@ class ProxyProofs {
   // These serve CLIENT PROXIED VIEW and MISMATCH.
   [[nodiscard]] std::string list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
-  // The proxy ports of releases before 0.4.0 prove nothing.
-  [[nodiscard]] bool expects_old_proxies() const { return lacks_level(commands::kFourthLevel); }
+  [[nodiscard]] bool expects_old_proxies() const { return any_shard_lacks(Feature::kProxyProofs); }
 
  private:
   [[nodiscard]] std::string_view check_proof(Session& session, Arguments proof) const;
-  [[nodiscard]] bool lacks_level(std::uint32_t level) const;
+  [[nodiscard]] bool any_shard_lacks(Feature feature) const;
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
   void accept_link(Session& session, LinkRequest request);
 

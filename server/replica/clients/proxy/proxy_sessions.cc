@@ -104,14 +104,14 @@ bool ProxySessions::end(Session& session) {
 // ---- A session's requests
 
 bool ProxySessions::is_available() const {
-  return group_.leading() && state_.applied_level() >= commands::kFourthLevel;
+  return group_.leading() && state_.has(Feature::kProxySessions);
 }
 
 // A new cluster may be bootstrapped before its members know each other's levels. Level 4 then begins with the next
 // entry, which must not be the first write of a proxied client.
 bool ProxySessions::level_is_rising() const {
-  return group_.leading() && state_.applied_level() < commands::kFourthLevel && !state_.replaying() &&
-         group_.takes_writes() && group_.feature_level() >= commands::kFourthLevel;
+  return group_.leading() && !state_.has(Feature::kProxySessions) && !state_.replaying() && group_.takes_writes() &&
+         group_.supports(Feature::kProxySessions);
 }
 
 void ProxySessions::await_level() {
@@ -171,7 +171,7 @@ void ProxySessions::log_confirmation(Session& session) {
 bool ProxySessions::logs_read(const Session& session, const commands::Command& command, Arguments arguments) const {
   const ProxySession& own = *session.proxy.session;
   if (session.command_number > own.writes_until || !own.may_defer) return false;
-  return group_.feature_level() >= commands::kFifthLevel && session.tracking == nullptr &&
+  return group_.supports(Feature::kSessionReplyBudget) && session.tracking == nullptr &&
          !session.options.import_source && group_.takes_writes() && !state_.disputed() &&
          !group_.poison().reads().is_watchful() && !own.needs_confirmation_before(session.command_number) &&
          commands::is_short_read(*state_.store(), session.db, command, arguments);
@@ -186,7 +186,7 @@ void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer
             .confirmed = own.confirmed,
             .resp3 = session.writer().resp3(),
             .reply_is_local = header.number == session.command_number && session.transaction.has_local_reply,
-            .may_defer = may_defer && own.may_defer && group_.feature_level() >= commands::kFifthLevel},
+            .may_defer = may_defer && own.may_defer && group_.supports(Feature::kSessionReplyBudget)},
            header);
 }
 

@@ -25,9 +25,7 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
   if (session.idempotency_key.refused() && (group_.leading() || !session.idempotency_key.redirected()))
     return kIdRefusedError;
   if (!group_.leading()) return {};
-  if (group_.feature_level() < commands::kSecondLevel) {
-    return "ERR CLIENT ONCE needs feature level 2 on all members";
-  }
+  if (!group_.supports(Feature::kClientOnce)) return "ERR CLIENT ONCE needs feature level 2 on all members";
   if (command.where == commands::Where::kForward || command.id == CommandId::kMigrate) {
     return "ERR CLIENT ONCE does not support this command. To use it with PUBLISH, put PUBLISH inside MULTI";
   }

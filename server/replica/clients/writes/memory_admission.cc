@@ -33,7 +33,7 @@ bool MemoryAdmission::out_of_memory(const Session& session, const Command& comma
 // margin at apply, and would stop halfway.
 std::uint64_t MemoryAdmission::bytes_needed(const MemoryDemand& demand, bool is_transaction) const {
   const std::uint64_t bytes = demand.bytes + demand.stored_bytes;
-  const bool has_margin = is_transaction && group_.feature_level() >= commands::kFourthLevel;
+  const bool has_margin = is_transaction && group_.supports(Feature::kNetGrowthBudget);
   return has_margin ? bytes - std::min(bytes, commands::MemoryLimit::kExtraMargin) : bytes;
 }
 

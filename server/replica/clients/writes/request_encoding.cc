@@ -60,7 +60,7 @@ bool must_replicate_script(Group& group, const Session& session, const commands:
   const bool has_body = command.id == commands::CommandId::kEval || command.id == commands::CommandId::kEvalRo;
   if (!has_body || !session.proxy.active || !group.leading() || !group.takes_writes()) return false;
   StateMachine& state = group.state();
-  return group.feature_level() >= commands::kFifthLevel && Pipeline::fits(encoded_size({}, arguments)) &&
+  return group.supports(Feature::kCachedProxyScripts) && Pipeline::fits(encoded_size({}, arguments)) &&
          state.store()->scripts().body(state.scripts().digest_of(arguments[1])) == nullptr;
 }
 

@@ -48,7 +48,7 @@ bool expects_large_replies(const Session& session) {
 // Marks the entry of a proxied client's script or transaction, so that every node refuses the same calls.
 void note_sees_all_shards(const Group& group, const Command& command, CommandHeader& header) {
   const bool may_run_script = header.id == CommandId::kTransaction || commands::is_script_call(command);
-  if (may_run_script && group.feature_level() >= commands::kFourthLevel) header.details[0] = kSeesAllShards;
+  if (may_run_script && group.supports(Feature::kScriptsSeeAllShards)) header.details[0] = kSeesAllShards;
 }
 
 }  // namespace
@@ -119,7 +119,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     const Group::Admission admission = memory_.admit(session, command, arguments, demand);
     if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
     if (demand.open_ended != 0) {
-      if (commit.empty() && group_.feature_level() >= commands::kFourthLevel) demand.count_all_as_open_ended();
+      if (commit.empty() && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
       group_.grant_memory(demand.bytes);
     }
   }

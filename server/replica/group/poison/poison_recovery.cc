@@ -190,7 +190,7 @@ void PoisonRecovery::update_halt() {
 bool PoisonRecovery::no_member_sends_snapshots() const {
   const auto& members = raft().configuration().members();
   if (raft().is_leader() ? members.size() > 1 : !peers_.view(raft().leader().value).up) return false;
-  const auto sends = [this](raft::NodeId node) { return peers_.view(node.value).features >= commands::kThirdLevel; };
+  const auto sends = [this](raft::NodeId id) { return has(Feature::kPoisonRecovery, peers_.view(id.value).features); };
   return !sends(raft().leader()) && std::ranges::none_of(members, sends, &raft::Member::id);
 }
 
@@ -217,9 +217,10 @@ std::vector<std::uint64_t> PoisonRecovery::members_past_halt(std::uint32_t level
 HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   all_members_agree_ = false;
   // An operator may force a skip while a member is down, but not while a member is known to run an older release.
-  operator_may_skip_ = std::min(allowed_level, peers_.features(commands::kThirdLevel)) >= commands::kThirdLevel;
+  constexpr std::uint8_t kNeededLevel = first_level_with(Feature::kPoisonRecovery);
+  operator_may_skip_ = has(Feature::kPoisonRecovery, std::min(allowed_level, peers_.features(kNeededLevel)));
   if (!halted()) return HaltWait::kNothing;
-  if (!members_past_halt(commands::kThirdLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
+  if (!members_past_halt(kNeededLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
   if (lacks_memory()) return HaltWait::kMemory;
   if (!operator_may_skip_) return HaltWait::kUpgrade;
   if (halted_entry() == nullptr) return HaltWait::kLeader;
@@ -250,7 +251,7 @@ HaltWait PoisonRecovery::assess_reports(const raft::Entry& entry) {
   if (may_have_completed && !planted::is(planted::Bug::kSkipAnswered)) return HaltWait::kOperator;
   for (const std::uint64_t node : silent) {
     awaited_member_ = node;
-    const bool may_be_old = peers_.view(node).features == 0 && state_.applied_level() < commands::kThirdLevel;
+    const bool may_be_old = peers_.view(node).features == 0 && !state_.has(Feature::kPoisonRecovery);
     if ((recipients & ApplyRecord::bit_of(node)) != 0 || may_be_old) return HaltWait::kMembers;
   }
   return HaltWait::kLeader;
@@ -282,7 +283,7 @@ void PoisonRecovery::plan_fetch(Time now, Actions& actions) {
   if (nodes.empty() || now.monotonic_us < fetch_again_us_) return;
   fetch_again_us_ = now.monotonic_us + kFetchInterval_us;
   const std::uint64_t node = nodes[fetches_++ % nodes.size()];
-  if (peers_.view(node).features >= commands::kThirdLevel) actions.fetch_from = node;
+  if (has(Feature::kPoisonRecovery, peers_.view(node).features)) actions.fetch_from = node;
   if (raft().is_leader() && raft().transfer_target().value == 0) actions.transfer_to = node;
 }
 

@@ -15,7 +15,7 @@ namespace redraft::replica {
 class Group;
 class PoisonReads;
 
-// Names the parts of values that a coordinator fetches with a kLock or kRead. Below feature level 4 there is no such
+// Names the parts of values that a coordinator fetches with a kLock or kRead. Without kMixedForm there is no such
 // record, and all values are sent whole.
 struct FetchRequest {
   std::map<std::string, commands::Excerpt, std::less<>> excerpts = {};  // by key

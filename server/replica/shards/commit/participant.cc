@@ -154,7 +154,7 @@ bool Participant::refuse_if_stuck(const ShardStep& request, const store::Lock& l
     return false;
   const ShardId coordinator = request.id.shard;
   if (!request.wait || coordinator == channel_.shards().self ||
-      channel_.level_of(coordinator) >= commands::kFourthLevel) {
+      has(Feature::kStuckLocks, channel_.level_of(coordinator))) {
     channel_.send(coordinator,
                   {.type = ShardStep::Type::kGrant, .id = request.id, .outcome = StepOutcome::kBusy, .wait = true});
   }

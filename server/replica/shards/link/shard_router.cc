@@ -101,9 +101,7 @@ bool ShardRouter::transmit(std::uint64_t id, Call& call) {
     return true;
   }
   const bool is_shard = call.destination != ShardRoutes::kOwnGroup && call.destination <= kShardIdMax;
-  if (is_shard ? !map_.attached() || map_.has_left(call.destination) : group_.feature_level() < commands::kThirdLevel) {
-    return false;
-  }
+  if (is_shard ? !map_.attached() || map_.has_left(call.destination) : !group_.supports(Feature::kShards)) return false;
   const auto hop = routes_.link_to(call.destination, lane_for(call.channel, call.request.size()));
   if (!hop) return false;
   ShardEnvelope sent = envelope(EnvelopeKind::kRequest, call.destination);

@@ -174,19 +174,19 @@ std::vector<MemberAddress> ShardRoutes::candidates(ShardId destination) const {
   return addresses;
 }
 
-// Returns the followers of the destination, and then the other members of this shard. Nodes relay from level 4 on.
+// Returns the followers of the destination, and then the other members of this shard.
 std::vector<MemberAddress> ShardRoutes::relaying_followers(ShardId destination) const {
   std::vector<MemberAddress> addresses;
   const auto add = [&addresses](std::string_view text) {
     if (const std::optional<MemberAddress> address = parse_member_address(text)) addresses.push_back(*address);
   };
   const ShardDescription* const description = map_.find(destination);
-  if (description != nullptr && description->level >= commands::kFourthLevel) {
+  if (description != nullptr && has(Feature::kRelays, description->level)) {
     for (const ShardDescription::Member& member : description->members) {
       if (member.node != description->leader) add(member.address);
     }
   }
-  if (group_.raft() != nullptr && group_.feature_level() >= commands::kFourthLevel) {
+  if (group_.raft() != nullptr && group_.supports(Feature::kRelays)) {
     for (const raft::Member& member : group_.raft()->configuration().members()) {
       if (member.id != group_.raft()->id()) add(member.address);
     }
@@ -201,7 +201,7 @@ std::vector<MemberAddress> ShardRoutes::relay_candidates(ShardId destination) co
   for (const auto& [shard, description] : map_.others()) {
     if (addresses.size() == count_max) break;
     const auto route = routes_.find(shard);
-    if (route == routes_.end() || shard == destination || description.level < commands::kFourthLevel) continue;
+    if (route == routes_.end() || shard == destination || !has(Feature::kRelays, description.level)) continue;
     if (answers(route->second.direct)) addresses.push_back(route->second.direct.address);
   }
   return addresses;

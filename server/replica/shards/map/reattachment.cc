@@ -104,8 +104,8 @@ Reattachment::Reattachment(Host& host, ShardMap& map, ShardRouter& router, Shard
 void Reattachment::begin(const MemberAddress& witness, const Answer& answer) {
   if (!map_.leads() || !map_.copied()) return answer(CallReply::retry("the cluster is changing"));
   const ShardId destination = router_.routes().group_at(witness);
-  const bool reconciles = std::min<std::uint32_t>(calls_.group().feature_level(),
-                                                  router_.routes().level_of(destination)) >= commands::kFourthLevel;
+  const bool reconciles = calls_.group().supports(Feature::kReconciledCopies) &&
+                          has(Feature::kReconciledCopies, router_.routes().level_of(destination));
   const auto confirmed = [this, reconciles, answer](const CallReply& reply) {
     if (!map_.leads() || !map_.copied()) return answer(CallReply::retry("the cluster is changing"));
     if (!reply.is_done()) return answer(reply);
@@ -173,7 +173,7 @@ void Reattachment::reclaim(const control::Reclaim& request, const Answer& answer
   const ShardId lost = request.copy.shard;
   if (request.copy.map.cluster.id != map_.cluster().id) return answer(CallReply::malformed());
   const bool can_survey = map_.attached() && std::ranges::all_of(router_.shards(), [&](ShardId shard) {
-                            return shard == lost || router_.level_of(shard) >= commands::kFourthLevel;
+                            return shard == lost || has(Feature::kReconciledCopies, router_.level_of(shard));
                           });
   if (!can_survey) {
     return confirm_loss(request.copy, [this, lost, answer](const CallReply& reply) {

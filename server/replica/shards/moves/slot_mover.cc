@@ -132,7 +132,7 @@ void SlotMover::begin(const store::MoveJob& job, store::SlotSet slots) {
                                       .target = job.target,
                                       .copy = SlotCopy(std::move(slots), channel_.level_of(job.target)),
                                       .once_cursor = once_cursors_[job.target]});
-  move_->awaits_consent = group_.state().applied_level() >= commands::kFourthLevel;
+  move_->awaits_consent = group_.state().has(Feature::kOneShiftPerMove);
   channel_.store().observe_mutations(&move_->copy);
   channel_.store().observe_values(&move_->copy.values());
 }

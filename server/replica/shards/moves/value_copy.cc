@@ -342,7 +342,7 @@ class BloomCopy final : public ValueCopy {
 }  // namespace
 
 bool ValueCopy::supports(const store::Object& value, std::uint32_t level) {
-  const bool has_all_edits = level >= commands::kFourthLevel;
+  const bool has_all_edits = has(Feature::kAllValuesInParts, level);
   if (value.type() == store::Type::kStream) {
     return has_all_edits || !static_cast<const store::Stream&>(value).has_redis8_state();
   }
@@ -359,7 +359,7 @@ std::unique_ptr<ValueCopy> ValueCopy::of(const store::Store& store, const store:
     case store::Type::kString:
       return std::make_unique<StringCopy>(static_cast<const store::LongString&>(value));
     case store::Type::kStream:
-      return make_stream_copy(store, static_cast<const store::Stream&>(value), level >= commands::kFourthLevel);
+      return make_stream_copy(store, static_cast<const store::Stream&>(value), has(Feature::kAllValuesInParts, level));
     case store::Type::kArray:
       return std::make_unique<ArrayCopy>(static_cast<const store::Array&>(value));
     case store::Type::kBloom:

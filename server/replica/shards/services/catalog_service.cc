@@ -136,7 +136,7 @@ void CatalogService::log_changes(const Change& request, const Finish& finish) {
     return finish(CallReply::failed("ERR The home shard does not accept this change"));
   }
   if (!calls_.leads_home()) return finish(CallReply::retry());
-  if (calls_.group().feature_level() < commands::kFourthLevel && std::ranges::any_of(changes, has_hashed_password)) {
+  if (!calls_.group().supports(Feature::kHashedRequirepass) && std::ranges::any_of(changes, has_hashed_password)) {
     return finish(CallReply::failed("ERR A hashed requirepass needs feature level 4 in the home shard"));
   }
   struct Outcome {

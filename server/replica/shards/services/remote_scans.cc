@@ -30,7 +30,7 @@ std::uint64_t definition_digest(const store::Store& store, std::string_view name
 }
 
 bool has_older_shard(const ShardNetwork& network) {
-  const auto is_older = [&network](ShardId shard) { return network.level_of(shard) < commands::kFourthLevel; };
+  const auto is_older = [&network](ShardId shard) { return !has(Feature::kShardSearchPlans, network.level_of(shard)); };
   return std::ranges::any_of(network.shards(), is_older);
 }
 

@@ -17,7 +17,7 @@ namespace redraft::replica {
 // Returns a digest of the definition of the index with this name, which is equal on all shards, or 0 if there is none.
 [[nodiscard]] std::uint64_t definition_digest(const store::Store& store, std::string_view name);
 
-// Returns true if a node of a release before feature level 4 may take part in a search.
+// Returns true if a node without kShardSearchPlans may take part in a search.
 [[nodiscard]] bool has_older_shard(const ShardNetwork& network);
 // Makes an FT.AGGREGATE divide its work between scan and merge as the nodes of such a release do.
 template <class Word>

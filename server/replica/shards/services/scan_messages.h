@@ -31,7 +31,7 @@ struct ScanRequest {
   std::uint64_t serial = 0;
   std::uint64_t definition = 0;  // the digest of the definition with which the coordinator has parsed the command
   std::vector<std::string> arguments = {};
-  std::string statistics = {};  // see commands::prepare_search; only for shards at feature level 4
+  std::string statistics = {};  // see commands::prepare_search; only for shards with kShardSearchPlans
 
   void fields(auto& codec) {
     codec(store::at_most(kind, Kind::kEnd), search, scan, pauses_moves, offset, term, serial, definition, arguments,

@@ -157,7 +157,7 @@ class MapChanger {
 
   void apply(const map_change::Reconcile& change) {
     const Placement& placement = change.placement;
-    if (store_.feature_level() < commands::kFourthLevel || cluster_.id == 0 ||
+    if (!has(Feature::kReconciledCopies, store_.feature_level()) || cluster_.id == 0 ||
         change.update.cluster.id != cluster_.id || change.group == find_record(state_, map_record::kGroup)) {
       return;
     }

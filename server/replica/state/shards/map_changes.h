@@ -140,7 +140,7 @@ struct Restore {
   }
 };
 
-// The form of Reattach at feature level 4, which also brings the copy's slots in line with the cluster. It drops the
+// The form of Reattach for kReconciledCopies, which also brings the copy's slots in line with the cluster. It drops the
 // keys of the slots that others own now, and serves those that have arrived since without their keys.
 struct Reconcile {
   static constexpr std::uint8_t kNumber = 20;

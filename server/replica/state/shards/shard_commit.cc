@@ -198,8 +198,7 @@ std::string ShardEntries::run_commands(const commands::Context& outer, UndoLog& 
       nested_context(outer, defers_waiters_ ? static_cast<commands::Surroundings&>(log) : replies_, writer);
   const std::array<std::string_view, 3> transaction{"exec", "", work.commands};
   context.arguments = transaction;
-  context.sees_all_shards =
-      context.level >= commands::kFourthLevel;  // its scripts must not use only this shard's keyspace
+  context.sees_all_shards = context.has(Feature::kScriptsSeeAllShards);
   state_.run_permitted_commands(context, work.db);
   defers_waiters_ = false;
   if (work.drops_indexes) search::drop_indexes(context.store);

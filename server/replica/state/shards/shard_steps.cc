@@ -40,7 +40,7 @@ store::Lock ShardStep::lock(std::uint32_t level) const {
   store::Lock wanted{
       .kind = slots.empty() ? store::Lock::Kind::kKeys : store::Lock::Kind::kExport, .keys = keys, .slots = slots};
   if (scope != LockScope::kKeys) wanted.keys.emplace_back(kWiderScopeKey);
-  if (scope == LockScope::kScripts && slots.empty() && level >= commands::kFourthLevel) {
+  if (scope == LockScope::kScripts && slots.empty() && has(Feature::kDefinitionLocks, level)) {
     wanted.kind = store::Lock::Kind::kDefinitions;
   }
   return wanted;

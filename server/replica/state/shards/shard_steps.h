@@ -227,7 +227,7 @@ struct RecordedConsent {
   friend bool operator==(const RecordedConsent&, const RecordedConsent&) = default;
 };
 
-// The fields of CommitPlan that exist from feature level 4.
+// The fields of CommitPlan that need kParticipantVotes.
 struct PlanExtension {
   bool given = false;
   std::uint64_t fingerprint = 0;  // as in LockConditions

@@ -57,11 +57,10 @@ void intersect_script_flags(std::span<const ShardReply> replies, resp::Writer& r
   for (const bool flag : exists) reply.integer(flag ? 1 : 0);
 }
 
-// Returns the elements of an encoded array, or none if it is malformed. Before feature level 4, an array with an
-// element that is nested more than 32 levels deep counts as malformed.
+// Returns the elements of an encoded array, or none if it is malformed.
 std::vector<std::string_view> elements_of_array(std::string_view array, std::uint8_t level) {
   std::vector<std::string_view> elements = resp::split_array(array);
-  if (level >= commands::kFourthLevel && !planted::is(planted::Bug::kShallowReplyScanner)) return elements;
+  if (has(Feature::kDeepSplitReplies, level) && !planted::is(planted::Bug::kShallowReplyScanner)) return elements;
   const auto is_readable = [](std::string_view element) {
     return resp::read_reply(element).outcome == resp::ReplyRead::Outcome::kReply;
   };
