@@ -247,7 +247,7 @@ Status set_until_restart(const Node& node, std::string_view name, std::string_vi
 
 bool knows_draining(const Node& node) {
   return node.answered() ? node.info.find("raft_drained") != nullptr
-                         : node.level() >= static_cast<int>(commands::kFourthLevel);
+                         : has(Feature::kDrain, static_cast<std::uint64_t>(node.level()));
 }
 
 // Sets or removes the mark that keeps later commands from counting on the node.

@@ -99,7 +99,7 @@ Status check_copy_fits(const RemainingShards& cluster, const Cluster& contact, c
   }
   const auto is_old = [](const Shard& shard) {
     return shard.has_leader() &&
-           shard.cluster->view().number("raft_cluster_level") < static_cast<double>(commands::kFourthLevel);
+           shard.cluster->view().number("raft_cluster_level") < first_level_with(Feature::kReconciledCopies);
   };
   const bool has_changed = cluster.listed() == nullptr || !fates.empty.empty() || !fates.dropped.empty();
   if (has_changed && std::ranges::any_of(cluster.shards, is_old)) {

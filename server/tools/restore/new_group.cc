@@ -99,10 +99,10 @@ Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   }
   const std::uint8_t level = group.feature_level();
   for (const replica::Directive& directive : replica::all_directives()) {
-    if (level < commands::kFifthLevel || !replica::can_be_shared(directive)) continue;
+    if (!has(Feature::kRestoreDropsSettings, level) || !replica::can_be_shared(directive)) continue;
     words.insert(words.end(), {replica::shared_setting_name(directive), ""});
   }
-  if (words.size() == 1 || level < commands::kFirstLevel) return Done{};
+  if (words.size() == 1 || level == 0) return Done{};
   return EpilogueWriter(group, {.feature_level = level, .clock_ms = clock_ms})
       .add(commands::CommandId::kSetSetting, std::vector<std::string_view>(words.begin(), words.end()));
 }
