@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <regex>
 #include <set>
 #include <string>
 #include <vector>
@@ -229,6 +230,52 @@ TEST(House, NothingObservableHashesByTheStandardLibrary) {
       }
     }
   }
+}
+
+const fs::path kFeatureTable = kRoot / "server/commands/feature_level.h";
+
+// Levels 0 and 1 bring no change, so code may compare with them. A command's record has its level as data.
+bool names_a_level(const std::string& line) {
+  static const std::regex kRecordField(R"(^ *\.level = k\w+Level\},$)");
+  static const std::regex kLevel(
+      R"re(k(Second|Third|Fourth|Fifth|Sixth|Seventh|Eighth|Ninth)Level)re"
+      R"re(|(level_?|level_of\(.*\)|features|features\.highest)[()"]* ([<>]=?|[=!]=) [2-9]\b)re"
+      R"re(|\b[2-9] ([<>]=?|[=!]=) \S*(level|features))re");
+  const std::string code = line.substr(0, line.find("//"));
+  // Searching every line with std::regex would be slow.
+  if (code.find("evel") == std::string::npos && code.find("features") == std::string::npos) return false;
+  return std::regex_search(code, kLevel) && !std::regex_match(code, kRecordField);
+}
+
+TEST(House, CodeAsksForAFeatureAndNotForALevel) {
+  for (const char* line : {"context.level >= kThirdLevel", "applied_level() < 4", "3 == peer.features"}) {
+    ASSERT_TRUE(names_a_level(line)) << line;
+  }
+  for (const fs::path& file : sources()) {
+    if (file == kFeatureTable) continue;
+    for (const std::string& line : lines_of(file)) {
+      EXPECT_FALSE(names_a_level(line)) << file << ": " << line << "\nName the change in " << kFeatureTable;
+    }
+  }
+}
+
+TEST(House, EveryFeatureIsUsed) {
+  const std::regex row(R"(^  (k\w+) = \d+,)");
+  const std::regex use(R"(\bFeature::(k\w+))");
+  std::set<std::string> unused;
+  std::smatch match;
+  for (const std::string& line : lines_of(kFeatureTable)) {
+    if (std::regex_search(line, match, row)) unused.insert(match[1]);
+  }
+  ASSERT_FALSE(unused.empty());
+  for (const fs::path& file : sources()) {
+    for (const std::string& line : lines_of(file)) {
+      if (line.find("Feature::") == std::string::npos) continue;
+      std::string code = line.substr(0, line.find("//"));
+      for (; std::regex_search(code, match, use); code = match.suffix()) unused.erase(match[1]);
+    }
+  }
+  EXPECT_EQ(unused, std::set<std::string>());
 }
 
 TEST(House, LinesAndFilesAreOfReadableSize) {
