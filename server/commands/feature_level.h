@@ -108,7 +108,7 @@ enum class Feature : std::uint8_t {
   kMixedForm = 4,            // The mixed form fetches excerpts of values, and reads are divided among the owners.
   kOlderShardNotice = 4,     // A leader tells its followers while another shard is below this level.
   kOneShiftPerMove = 4,      // A move uses one shift for all expiry times.
-  kParticipantVotes = 4,     // Participants vote, and may keep a CLIENT ONCE id and its reply. Borrowed keys keep
+  kParticipantConsent = 4,   // Participants consent, and may keep a CLIENT ONCE id and its reply. Borrowed keys keep
                              // their expiry times, and a part runs at the time of its commit or lock.
                              // Gathered requests can be undone.
   kReconciledCopies = 4,     // A copy of a shard can be reconciled with the slots that have moved since.

@@ -227,7 +227,7 @@ struct RecordedConsent {
   friend bool operator==(const RecordedConsent&, const RecordedConsent&) = default;
 };
 
-// The fields of CommitPlan that need kParticipantVotes.
+// The fields of CommitPlan that need kParticipantConsent.
 struct PlanExtension {
   bool given = false;
   std::uint64_t fingerprint = 0;  // as in LockConditions
