@@ -12,12 +12,6 @@ namespace {
 
 constexpr std::size_t kCensusSampleMax = 128;
 
-std::string_view hashed_part(std::string_view key) {
-  const std::size_t open = key.find('{');
-  const std::size_t close = key.find('}', open);
-  return close == std::string_view::npos || close == open + 1 ? key : key.substr(open + 1, close - open - 1);
-}
-
 // A master and its replica write the elements of a hash table in different orders.
 std::uint64_t census_digest_of_value(const RdbItem& item) {
   const auto type = static_cast<rdb::ValueType>(item.type);
@@ -40,7 +34,8 @@ void KeyCensus::add_key(std::uint64_t db, std::string_view name) {
   has_other_databases = has_other_databases || db != 0;
   Slot& slot = slots[store::slot_of(name)];
   slot.lowest_hash = std::min(slot.lowest_hash, mix(rdb::crc64(0, name) + db));
-  if (slot.sample.empty() && hashed_part(name).size() <= kCensusSampleMax) slot.sample = hashed_part(name);
+  if (slot.sample.empty() && store::hashed_part(name).size() <= kCensusSampleMax)
+    slot.sample = store::hashed_part(name);
 }
 
 void KeyCensus::add(const RdbItem& item) {

@@ -47,13 +47,14 @@ std::uint16_t crc16(std::string_view bytes) {
 
 }  // namespace
 
-std::uint32_t slot_of(std::string_view key) {
+std::string_view hashed_part(std::string_view key) {
   const std::size_t open = key.find('{');
-  if (open != std::string_view::npos) {
-    const std::size_t close = key.find('}', open + 1);
-    if (close != std::string_view::npos && close > open + 1) key = key.substr(open + 1, close - open - 1);
-  }
-  return crc16(key) % kSlotCount;
+  const std::size_t close = key.find('}', open);
+  return close == std::string_view::npos || close == open + 1 ? key : key.substr(open + 1, close - open - 1);
+}
+
+std::uint32_t slot_of(std::string_view key) {
+  return crc16(hashed_part(key)) % kSlotCount;
 }
 
 }  // namespace redraft::store

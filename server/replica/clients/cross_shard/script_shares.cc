@@ -14,13 +14,6 @@ namespace {
 
 using TagOwners = std::map<std::string_view, ShardId>;
 
-// Returns the part of a key that determines its slot.
-std::string_view hashed_part(std::string_view key) {
-  const std::size_t open = key.find('{');
-  const std::size_t close = key.find('}', open);
-  return close == std::string_view::npos || close == open + 1 ? key : key.substr(open + 1, close - open - 1);
-}
-
 bool mentions_other_shard(std::string_view argument, ShardId shard, const TagOwners& owners) {
   const auto is_elsewhere = [&](std::string_view tag) {
     const auto owner = owners.find(tag);
@@ -40,7 +33,7 @@ class ScriptShares {
   ScriptShares(const CrossShardPlan& plan, StateMachine& state) : state_(state) {
     for (const auto& [shard, share] : plan.shares) {
       for (const std::string& key : share.keys) {
-        const std::string_view tag = hashed_part(key);
+        const std::string_view tag = store::hashed_part(key);
         (tag.size() == key.size() ? plain_keys_ : tags_)[tag] = shard;
       }
     }
@@ -56,7 +49,8 @@ class ScriptShares {
     last_shard_ = shard;
     for (const std::uint32_t position : positions) {
       const std::string_view key = arguments[position];
-      if (hashed_part(key).size() == key.size() || owner_of_slot(shards, store::slot_of(key)) != shard) return false;
+      if (store::hashed_part(key).size() == key.size() || owner_of_slot(shards, store::slot_of(key)) != shard)
+        return false;
       slots_[shard].add(store::slot_of(key));
     }
     return std::ranges::none_of(arguments.subspan(positions.back() + 1), [&](std::string_view argument) {
