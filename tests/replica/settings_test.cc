@@ -550,8 +550,8 @@ TEST(Settings, UnsafeCombinationsAreRefused) {
   EXPECT_NE(refusal(three + "bind 10.0.0.1\n").find("cluster-secret must be set"), std::string::npos);
   EXPECT_EQ(refusal(three + "bind 10.0.0.1\ncluster-secret s\n"), "accepted");
   // Pitfall I4: what cannot change at run time says so.
-  EXPECT_TRUE(Settings().immutable("election-timeout"));
-  EXPECT_FALSE(Settings().immutable("timeout"));
+  EXPECT_TRUE(find_directive("election-timeout")->is(Directive::kImmutable));
+  EXPECT_FALSE(find_directive("timeout")->is(Directive::kImmutable));
 }
 
 TEST(Settings, WhatGivesUpDurabilityOrLinearizabilitySaysSo) {
@@ -565,13 +565,12 @@ TEST(Settings, WhatGivesUpDurabilityOrLinearizabilitySaysSo) {
 }
 
 TEST(Settings, WhatDecidesStateHasClusterScope) {
-  const Settings settings;
   for (const std::string_view name :
        {"hash-max-listpack-entries", "list-max-ziplist-size", "set-max-intset-entries", "proto-max-bulk-len",
         "databases", "maxmemory", "maxmemory-policy", "requirepass", "hll-sparse-max-bytes", "busy-reply-threshold"}) {
-    EXPECT_EQ(settings.scope(name), Settings::Scope::kCluster) << name;
+    EXPECT_TRUE(find_directive(name)->is(Directive::kCluster)) << name;
   }
-  EXPECT_EQ(settings.scope("maxclients"), Settings::Scope::kNode);
+  EXPECT_FALSE(find_directive("maxclients")->is(Directive::kCluster));
 }
 
 }  // namespace

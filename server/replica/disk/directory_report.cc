@@ -125,10 +125,7 @@ class Reporter {
       Result<raft::Configuration> members = raft::decode_configuration(entry.payload.view());
       if (members) out_.configuration = std::move(*members);
     }
-    if (!contents.entries.empty()) {
-      out_.first_index = contents.entries.front().index;
-      out_.last_term = contents.entries.back().term;
-    }
+    if (!contents.entries.empty()) out_.last_term = contents.entries.back().term;
     out_.last_index = contents.last_index();
     out_.commit_index = std::max(contents.commit_index, out_.snapshot_index);
     out_.hard_state = contents.hard_state;

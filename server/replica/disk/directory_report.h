@@ -23,8 +23,7 @@ struct DirectoryReport {
   raft::HardState hard_state;
   raft::Configuration configuration;  // the newest that counts
   raft::LogIndex snapshot_index;
-  raft::LogIndex first_index;  // of the log behind the snapshot; 0: it holds no entries
-  raft::LogIndex last_index;   // the last entry that counts, the snapshot's if none follows it
+  raft::LogIndex last_index;  // the last entry that counts, the snapshot's if none follows it
   raft::Term last_term;
   raft::LogIndex commit_index;  // known to be committed by what is written here; more may be
   Repair repair = Repair::kNone;

@@ -195,7 +195,6 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
     Status released = retention_.compact(request.make_room);
     // If compaction fails for lack of space, it is retried after the next snapshot.
     if (!released && released.error().code != ErrorCode::kNoSpace) return released;
-    done.released_below = request.release_below;
     done.log_bytes = log_->size_on_disk();
   }
   done.log_room = retention_.room();

@@ -71,7 +71,6 @@ struct DiskDone {
   bool bootstrapped = false;
   std::optional<raft::LogRead> load;
   std::vector<raft::Entry> loaded;  // empty: those entries are not there any more
-  std::optional<raft::LogIndex> released_below;
   std::uint64_t log_bytes = 0;
   std::uint64_t log_room = 0;  // for LogBounds::grown_within
 };

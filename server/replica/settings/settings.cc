@@ -73,16 +73,6 @@ bool Settings::given(std::string_view name) const {
   return directive != nullptr && texts_->given.contains(directive);
 }
 
-bool Settings::immutable(std::string_view name) const {
-  const Directive* directive = find_directive(name);
-  return directive != nullptr && directive->is(Directive::kImmutable);
-}
-
-Settings::Scope Settings::scope(std::string_view name) const {
-  const Directive* directive = find_directive(name);
-  return directive != nullptr && directive->is(Directive::kCluster) ? Scope::kCluster : Scope::kNode;
-}
-
 Status Settings::check(std::string_view name, std::string_view text) const {
   Result<std::string> canonical = canonical_form(name, text);
   if (!canonical) return canonical.error();

@@ -25,8 +25,6 @@ struct SettingTexts;
 // the store and go through the log, and this object has the values that this node's configuration gives them.
 class Settings {
  public:
-  enum class Scope : std::uint8_t { kNode, kCluster };
-
   Settings();
   ~Settings();
   Settings(Settings&&) noexcept;
@@ -49,8 +47,6 @@ class Settings {
   [[nodiscard]] bool known(std::string_view name) const;
   // Whether the configuration names the directive, even if with its default value.
   [[nodiscard]] bool given(std::string_view name) const;
-  [[nodiscard]] bool immutable(std::string_view name) const;
-  [[nodiscard]] Scope scope(std::string_view name) const;
   // Checks only; the message is what CONFIG SET answers after "CONFIG SET failed (possibly related to argument 'x') -
   // ".
   [[nodiscard]] Status check(std::string_view name, std::string_view text) const;

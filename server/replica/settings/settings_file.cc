@@ -108,7 +108,10 @@ std::optional<std::vector<std::string>> split_quoted(std::string_view line) {
         break;
       }
       const char c = line[i];
-      if (quote == '"') {
+      if (quote != 0 && c == quote) {
+        if (i + 1 < line.size() && !is_space(line[i + 1])) return std::nullopt;
+        done = true;
+      } else if (quote == '"') {
         if (c == '\\' && i + 3 < line.size() && line[i + 1] == 'x' && hex_digit(line[i + 2]) >= 0 &&
             hex_digit(line[i + 3]) >= 0) {
           word += static_cast<char>(hex_digit(line[i + 2]) * 16 + hex_digit(line[i + 3]));
@@ -123,24 +126,14 @@ std::optional<std::vector<std::string>> split_quoted(std::string_view line) {
           i += 2;
           continue;
         }
-        if (c == '"') {
-          if (i + 1 < line.size() && !is_space(line[i + 1])) return std::nullopt;
-          done = true;
-        } else {
-          word += c;
-        }
+        word += c;
       } else if (quote == '\'') {
         if (c == '\\' && i + 1 < line.size() && line[i + 1] == '\'') {
           word += '\'';
           i += 2;
           continue;
         }
-        if (c == '\'') {
-          if (i + 1 < line.size() && !is_space(line[i + 1])) return std::nullopt;
-          done = true;
-        } else {
-          word += c;
-        }
+        word += c;
       } else if (is_space(c)) {
         done = true;
       } else if (c == '"' || c == '\'') {

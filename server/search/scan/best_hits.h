@@ -79,7 +79,6 @@ class BestHits {
   [[nodiscard]] std::vector<DocumentId> take_withdrawn();
 
   [[nodiscard]] std::size_t skipped_count() const { return tiers_[kSkipped].size(); }
-  [[nodiscard]] std::size_t page_count() const { return tiers_[kPage].size(); }
   // Returns the size of the texts that the entries hold, counting rows that were set with `set_row`.
   [[nodiscard]] std::size_t text_bytes() const { return text_bytes_; }
   void set_row(Entry& entry, std::string row);

@@ -29,11 +29,11 @@ class CandidatePlanner {
         break;
     }
     const std::size_t cost = estimate(clause, bound);
-    return cost > documents_ ? all() : CandidatePlan{{&clause}, cost, false};
+    return cost > documents_ ? all() : CandidatePlan{{&clause}, cost};
   }
 
  private:
-  [[nodiscard]] CandidatePlan all() const { return {{}, documents_ + 1, true}; }
+  [[nodiscard]] CandidatePlan all() const { return {{}, documents_ + 1}; }
 
   CandidatePlan plan_and(const Clause& clause, std::size_t bound) {
     CandidatePlan best = all();

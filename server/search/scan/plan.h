@@ -13,8 +13,7 @@ namespace redraft::search {
 // speed of a scan.
 struct CandidatePlan {
   std::vector<const Clause*> sources;
-  std::size_t cost = 0;    // an estimate of the documents that the sources list
-  bool needs_all = false;  // visiting every document is necessary or cheaper; `sources` is empty
+  std::size_t cost = 0;  // an estimate of the documents listed; more than the index has if all must be visited
 };
 
 // Takes bounded time, whatever the size of the index.
