@@ -35,6 +35,10 @@ struct Error {
   std::string message;
 };
 
+[[nodiscard]] inline Error invalid_input(std::string_view message) {
+  return {ErrorCode::kInvalid, std::string(message)};
+}
+
 // A value or the reason why there is none (C++20 has no std::expected). Access without a check ends the process.
 template <class T>
 class [[nodiscard]] Result {

@@ -41,10 +41,6 @@ bool has_only_names_and_indexes(const Segment& segment) {
   });
 }
 
-Error draft_error(std::string_view message) {
-  return {ErrorCode::kInvalid, std::string(message)};
-}
-
 }  // namespace
 
 struct Draft::Node {
@@ -143,8 +139,8 @@ Result<bool> Draft::set(const Path& path, const Parsed& value) {
     const Selector& selector = segments[depth].selectors.front();
     Node* const child = find_child(*node, selector);
     if (child == nullptr) {
-      if (!path.is_static()) return draft_error(kNotStatic);
-      if (!path.last_name()) return draft_error(kNoSuchElement);
+      if (!path.is_static()) return invalid_input(kNotStatic);
+      if (!path.last_name()) return invalid_input(kNoSuchElement);
       if (depth + 1 < segments.size() || !node->value().is_object()) return false;
     }
     node = child != nullptr ? child : &add_member(*node, selector.name);
@@ -156,7 +152,7 @@ Result<bool> Draft::set(const Path& path, const Parsed& value) {
                             : set_matches(*node, depth, path.without_first(depth), value);
     if (!done) return done.error();
   } else {
-    if (depth + value.depth > kDepthMax) return draft_error(kTooDeep);
+    if (depth + value.depth > kDepthMax) return invalid_input(kTooDeep);
     assign(*node, value.text);
   }
   if (budget_.exhausted()) return too_many_steps();
@@ -191,8 +187,8 @@ Status Draft::set_named(Node& node, std::size_t depth, std::span<const Segment> 
     }
     matches = std::move(children);
   }
-  if (matches.empty()) return draft_error(kNotStatic);
-  if (depth + rest.size() + value.depth > kDepthMax) return draft_error(kTooDeep);
+  if (matches.empty()) return invalid_input(kNotStatic);
+  if (depth + rest.size() + value.depth > kDepthMax) return invalid_input(kTooDeep);
   for (Node* const match : matches) assign(*match, value.text);
   return Done{};
 }
@@ -209,9 +205,9 @@ Status Draft::set_matches(Node& node, std::size_t depth, const Path& rest, const
   Edits edits(top, budget_, memory_left());
   std::vector<Value> matches;
   if (Status selected = rest.select(top, matches, budget_, memory_left()); !selected) return selected;
-  if (matches.empty()) return draft_error(kNotStatic);
+  if (matches.empty()) return invalid_input(kNotStatic);
   for (auto match = matches.begin(); match != matches.end() && !edits.failed(); ++match) {
-    if (depth + match->depth() - top.depth() + value.depth > kDepthMax) return draft_error(kTooDeep);
+    if (depth + match->depth() - top.depth() + value.depth > kDepthMax) return invalid_input(kTooDeep);
     edits.replace(*match, value.text);
   }
   if (Status finished = edits.finish(); !finished) return finished;
@@ -258,7 +254,7 @@ Status Draft::add_edits(Node& node, Edits& edits) {
     std::string scratch;
     const Result<std::string_view> text = text_of(member->second, scratch);
     if (!text) return text.error();
-    if (added.size() + text->size() > kTextMax) return draft_error(kTooLarge);
+    if (added.size() + text->size() > kTextMax) return invalid_input(kTooLarge);
     if (added.size() + text->size() > edits.memory_left()) return too_much_memory();
     budget_.spend(kStepsPerNode);
     added.append(added.empty() && node.value().empty() ? "\"" : ",\"").append(member->first).append("\":");

@@ -39,10 +39,6 @@ enum Opcode : std::uint8_t {
   kEof = 255,
 };
 
-Error invalid(const std::string& message) {
-  return {ErrorCode::kInvalid, message};
-}
-
 // Recognizes a compressed file by its first bytes, and returns the program that decompresses it. Returns an empty
 // string for any other file.
 std::string_view unpacker(std::string_view bytes) {
@@ -84,7 +80,7 @@ std::string RdbItem::text(std::string_view raw) {
 
 Result<RdbFile> RdbFile::check(std::string_view bytes, KeyCensus* census) {
   if (const std::string_view program = unpacker(bytes); !program.empty()) {
-    return invalid(
+    return invalid_input(
         fmt::format("the file is compressed with {0}. "
                     "Import it with: {0} -dc FILE | redraft-admin import /dev/stdin",
                     program));
@@ -94,7 +90,8 @@ Result<RdbFile> RdbFile::check(std::string_view bytes, KeyCensus* census) {
   const std::string_view number =
       bytes.size() < kHeaderSize ? std::string_view() : bytes.substr(magic, kHeaderSize - magic);
   const std::optional<std::uint64_t> version = resp::parse_uint64(number);
-  if ((!valkey && !bytes.starts_with("REDIS")) || !version) return invalid("not an RDB file: the header is wrong");
+  if ((!valkey && !bytes.starts_with("REDIS")) || !version)
+    return invalid_input("not an RDB file: the header is wrong");
   RdbFile file(bytes, kHeaderSize);
   file.valkey_ = valkey;
   const Status whole = file.survey(census);
@@ -105,7 +102,7 @@ Result<RdbFile> RdbFile::check(std::string_view bytes, KeyCensus* census) {
     const bool intact =
         known < kChecksumSince || load_little<std::uint64_t>(bytes.data() + body.size()) == rdb::crc64(0, body);
     return intact || file.newer_ ? whole.error()
-                                 : invalid("the RDB file is truncated or corrupt: its checksum is wrong");
+                                 : invalid_input("the RDB file is truncated or corrupt: its checksum is wrong");
   }
   if (Status end = file.check_end(known); !end) return end.error();
   RdbFile fresh(bytes, kHeaderSize);
@@ -132,18 +129,18 @@ Status RdbFile::survey(KeyCensus* census) {
 Status RdbFile::check_end(std::int64_t version) {
   behind_ = reader_.rest();
   if (version < kChecksumSince) return Done{};
-  if (behind_.size() < kChecksumSize) return invalid("the RDB file is truncated: its checksum is missing");
+  if (behind_.size() < kChecksumSize) return invalid_input("the RDB file is truncated: its checksum is missing");
   const auto expected = load_little<std::uint64_t>(behind_.data());
   const std::string_view body = bytes_.substr(0, bytes_.size() - behind_.size());
   if (expected != 0 && expected != rdb::crc64(0, body)) {
-    return invalid("the RDB file is corrupt: its checksum is wrong");
+    return invalid_input("the RDB file is corrupt: its checksum is wrong");
   }
   behind_.remove_prefix(kChecksumSize);
   return Done{};
 }
 
 Error RdbFile::broken() const {
-  return invalid(fmt::format("the RDB file is corrupt near byte {}", position()));
+  return invalid_input(fmt::format("the RDB file is corrupt near byte {}", position()));
 }
 
 std::string_view RdbFile::raw_string() {
@@ -286,7 +283,8 @@ Result<RdbItem> RdbFile::next() {
     opcode = reader_.byte();
   } while (reader_.ok() && attribute(opcode, item));
   if (newer_) {
-    return invalid("Valkey saved this RDB file during a slot migration: wait until the migration ends, and save again");
+    return invalid_input(
+        "Valkey saved this RDB file during a slot migration: wait until the migration ends, and save again");
   }
   if (!reader_.ok()) return broken();
   item.db = db_;
@@ -300,7 +298,7 @@ Result<RdbItem> RdbFile::next() {
   }
   if (reader_.ok()) return item;
   if (!newer_) return broken();
-  return invalid(
+  return invalid_input(
       fmt::format("key '{}' has a value of RDB type {}, which this version cannot read: "
                   "delete the key on the source, and save again",
                   RdbItem::text(item.key), opcode));

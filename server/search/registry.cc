@@ -26,10 +26,6 @@ static_assert(kCreateWord.size() == kCreateWithGraphsWord.size(), "the mark does
 // The records that a change writes. A record without a value is deleted.
 using RegistryEdits = std::vector<std::pair<std::string, std::optional<std::string>>>;
 
-Error registry_error(std::string_view message) {
-  return {ErrorCode::kInvalid, std::string(message)};
-}
-
 bool is_registry_word(std::string_view word, std::string_view capitals) {
   return std::ranges::equal(word, capitals, [](char a, char b) { return (a >= 'a' && a <= 'z' ? a - 32 : a) == b; });
 }
@@ -64,13 +60,13 @@ Result<RegistryEdits> plan_definition(const Result<Definition>& definition, Hnsw
 }
 
 Result<RegistryEdits> plan_create(const store::Store& store, Arguments command, Hnsw hnsw) {
-  if (resolve_index(store, command[1])) return registry_error("Index already exists");
+  if (resolve_index(store, command[1])) return invalid_input("Index already exists");
   return plan_definition(parse_create(command), hnsw);
 }
 
 Result<RegistryEdits> plan_alter(const store::Store& store, Arguments command, Hnsw hnsw) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
-  if (!name) return registry_error(kUnknownIndexError);
+  if (!name) return invalid_input(kUnknownIndexError);
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition) return definition.error();
   if (declares_hnsw(*definition) && !definition->has_graphs) hnsw = Hnsw::kExact;
@@ -80,9 +76,9 @@ Result<RegistryEdits> plan_alter(const store::Store& store, Arguments command, H
 // redis-py up to 5.2 sends an empty word when it does not want the option.
 Result<RegistryEdits> plan_drop(const store::Store& store, Arguments command, std::string_view option) {
   const std::optional<std::string> name = resolve_index(store, command[1]);
-  if (!name) return registry_error("Unknown Index name");
+  if (!name) return invalid_input("Unknown Index name");
   if (command.size() > 3 || (command.size() == 3 && !command[2].empty() && !is_registry_word(command[2], option))) {
-    return registry_error("ERR syntax error");
+    return invalid_input("ERR syntax error");
   }
   RegistryEdits edits{{index_record(*name), std::nullopt}};
   store.for_each_search_record(kAliasRecord, [&](std::string_view record, std::string_view target) {
@@ -93,31 +89,31 @@ Result<RegistryEdits> plan_drop(const store::Store& store, Arguments command, st
 
 Result<RegistryEdits> plan_alias(const store::Store& store, Arguments command, bool replaces) {
   if (!store.search_record(index_record(command[2]))) {
-    return registry_error("Unknown index name (or name is an alias itself)");
+    return invalid_input("Unknown index name (or name is an alias itself)");
   }
   if (store.search_record(index_record(command[1])))
-    return registry_error("Alias conflicts with an existing index name");
-  if (!replaces && store.search_record(alias_record(command[1]))) return registry_error("Alias already exists");
+    return invalid_input("Alias conflicts with an existing index name");
+  if (!replaces && store.search_record(alias_record(command[1]))) return invalid_input("Alias already exists");
   return RegistryEdits{{alias_record(command[1]), std::string(command[2])}};
 }
 
 Result<RegistryEdits> plan_alias_deletion(const store::Store& store, std::string_view alias) {
-  if (!store.search_record(alias_record(alias))) return registry_error("Alias does not exist");
+  if (!store.search_record(alias_record(alias))) return invalid_input("Alias does not exist");
   return RegistryEdits{{alias_record(alias), std::nullopt}};
 }
 
 Result<RegistryEdits> plan_option(std::string_view name, std::string_view text) {
   const auto* const option =
       std::ranges::find_if(kOptions, [name](const Option& one) { return is_registry_word(name, one.name); });
-  if (option == kOptions.end()) return registry_error("Invalid option");
+  if (option == kOptions.end()) return invalid_input("Invalid option");
   if (!option->only_word.empty()) {
     if (is_word(text, option->only_word)) return RegistryEdits{{option_record(*option), std::nullopt}};
-    return registry_error(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
+    return invalid_input(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
   }
   const std::optional<std::int64_t> value = resp::parse_int64(text);
   if (!value || *value < option->min || *value > option->max) {
-    return registry_error("ERR " + std::string(option->name) + " must be an integer from " +
-                          std::to_string(option->min) + " to " + std::to_string(option->max));
+    return invalid_input("ERR " + std::string(option->name) + " must be an integer from " +
+                         std::to_string(option->min) + " to " + std::to_string(option->max));
   }
   if (*value == option->initial) return RegistryEdits{{option_record(*option), std::nullopt}};
   return RegistryEdits{{option_record(*option), std::to_string(*value)}};
@@ -135,7 +131,7 @@ Result<RegistryEdits> plan_unbounded(const store::Store& store, Arguments comman
   if (is("FT.ALIASUPDATE", 3)) return plan_alias(store, command, true);
   if (is("FT.ALIASDEL", 2)) return plan_alias_deletion(store, command[1]);
   if (is("FT.CONFIG", 4) && is_registry_word(command[1], "SET")) return plan_option(command[2], command[3]);
-  return registry_error("ERR The command does not change search indexes");
+  return invalid_input("ERR The command does not change search indexes");
 }
 
 Result<RegistryEdits> plan_change(const store::Store& store, Arguments command, Hnsw hnsw) {
@@ -150,8 +146,8 @@ Result<RegistryEdits> plan_change(const store::Store& store, Arguments command, 
     bytes += record.size() + value.size();
     if (record.starts_with(kIndexRecord)) ++indexes;
   });
-  if (indexes > kIndexesMax) return registry_error("ERR There can be at most 10000 indexes");
-  if (bytes > kRegistryBytesMax) return registry_error("ERR Index definitions and aliases are limited to 4 MB in all");
+  if (indexes > kIndexesMax) return invalid_input("ERR There can be at most 10000 indexes");
+  if (bytes > kRegistryBytesMax) return invalid_input("ERR Index definitions and aliases are limited to 4 MB in all");
   return edits;
 }
 
@@ -215,7 +211,7 @@ std::string without_graph_mark(std::string_view stored) {
 
 Result<Definition> load_definition(const store::Store& store, std::string_view name) {
   const std::optional<std::string_view> stored = stored_definition(store, name);
-  if (!stored) return registry_error(kUnknownIndexError);
+  if (!stored) return invalid_input(kUnknownIndexError);
   return decode_definition(*stored);
 }
 
@@ -230,7 +226,7 @@ Status check_documents_known(const store::Store& store, Arguments command) {
   if (!name) return Done{};
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition || !definition->skip_initial_scan) return Done{};
-  return registry_error(
+  return invalid_input(
       "ERR The documents of an index with SKIPINITIALSCAN cannot be told from older keys. Drop the index without its "
       "documents, and delete the keys separately");
 }
@@ -255,7 +251,7 @@ Status check_language_options(const store::Store& store, Arguments command, bool
       alters ? load_definition(store, resolve_index(store, command[1]).value_or("")) : parse_create(command);
   if (alters && definition) definition = apply_alter(*definition, command);
   if (!definition || allowed || !definition->has_language_options()) return Done{};
-  return registry_error("ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes");
+  return invalid_input("ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes");
 }
 
 void drop_indexes(store::Store& store) {

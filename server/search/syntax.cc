@@ -86,7 +86,7 @@ Error unsupported_feature(std::string_view feature) {
 Error over_limit(std::string_view subject, std::size_t limit, std::string_view unit) {
   std::string message("ERR ");
   message.append(subject).append(" exceeds the limit of ").append(std::to_string(limit)).append(" ").append(unit);
-  return invalid_input(std::move(message));
+  return invalid_input(message);
 }
 
 }  // namespace redraft::search

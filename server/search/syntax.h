@@ -41,9 +41,6 @@ template <class Words>
 // Returns the name of a supported stemming language in lower case.
 [[nodiscard]] Result<std::string> parse_language(std::string_view text);
 
-[[nodiscard]] inline Error invalid_input(std::string message) {
-  return {ErrorCode::kInvalid, std::move(message)};
-}
 // Returns the start of a client's text in backquotes, for an error message.
 [[nodiscard]] std::string quoted_excerpt(std::string_view text);
 [[nodiscard]] Error bad_arguments_for(std::string_view option, std::string_view reason);

@@ -20,10 +20,6 @@
 namespace redraft::net::tls {
 namespace {
 
-Error invalid(std::string message) {
-  return {ErrorCode::kInvalid, std::move(message)};
-}
-
 const char* or_null(const std::string& text) {
   return text.empty() ? nullptr : text.c_str();
 }
@@ -54,7 +50,7 @@ Result<std::uint64_t> unwanted_protocols(std::string_view words) {
     const auto* found =
         std::ranges::find_if(kProtocols, [&](const Protocol& one) { return same_word(one.name, word); });
     if (found == kProtocols.end()) {
-      return invalid(
+      return invalid_input(
           "Invalid tls-protocols specified. Use a combination of 'TLSv1', 'TLSv1.1', 'TLSv1.2' and 'TLSv1.3'.");
     }
     unwanted &= ~found->unwanted;
@@ -116,7 +112,7 @@ Status read_dh_params(SSL_CTX* context, const std::string& path) {
   const bool read = file != nullptr && decoder != nullptr && OSSL_DECODER_from_bio(decoder.get(), file.get()) == 1;
   if (read && SSL_CTX_set0_tmp_dh_pkey(context, params) == 1) return Done{};  // the context now owns `params`
   EVP_PKEY_free(params);
-  return invalid(fmt::format("Failed to load DH params file: {}: {}", path, last_error()));
+  return invalid_input(fmt::format("Failed to load DH params file: {}: {}", path, last_error()));
 }
 
 struct KeyPair {
@@ -134,28 +130,30 @@ Status configure(SSL_CTX* context, const Options& options, const KeyPair& pair) 
   SSL_CTX_set_default_passwd_cb(context, supply_password);
   SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&pair.password));
   if (!pair.cert_file.empty() && SSL_CTX_use_certificate_chain_file(context, pair.cert_file.c_str()) != 1) {
-    return invalid(fmt::format("Failed to load certificate: {}: {}", pair.cert_file, last_error()));
+    return invalid_input(fmt::format("Failed to load certificate: {}: {}", pair.cert_file, last_error()));
   }
   const int key_read =
       pair.key_file.empty() ? 1 : SSL_CTX_use_PrivateKey_file(context, pair.key_file.c_str(), SSL_FILETYPE_PEM);
   SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
-  if (key_read != 1) return invalid(fmt::format("Failed to load private key: {}: {}", pair.key_file, last_error()));
+  if (key_read != 1)
+    return invalid_input(fmt::format("Failed to load private key: {}: {}", pair.key_file, last_error()));
   // Check the key explicitly: when loading a key, OpenSSL compares it only with a certificate of the same algorithm.
   if (!pair.key_file.empty() && SSL_CTX_check_private_key(context) != 1) {
     ERR_clear_error();
-    return invalid(fmt::format("Failed to load private key: {}: it does not match the certificate", pair.key_file));
+    return invalid_input(
+        fmt::format("Failed to load private key: {}: it does not match the certificate", pair.key_file));
   }
   if ((!options.ca_cert_file.empty() || !options.ca_cert_dir.empty()) &&
       SSL_CTX_load_verify_locations(context, or_null(options.ca_cert_file), or_null(options.ca_cert_dir)) != 1) {
-    return invalid(fmt::format("Failed to configure CA certificate(s) file/directory: {}{}: {}", options.ca_cert_file,
-                               options.ca_cert_dir, last_error()));
+    return invalid_input(fmt::format("Failed to configure CA certificate(s) file/directory: {}{}: {}",
+                                     options.ca_cert_file, options.ca_cert_dir, last_error()));
   }
   parse_ca_extensions(context);
   if (!options.ciphers.empty() && SSL_CTX_set_cipher_list(context, options.ciphers.c_str()) != 1) {
-    return invalid("Failed to configure ciphers: " + options.ciphers);
+    return invalid_input("Failed to configure ciphers: " + options.ciphers);
   }
   if (!options.ciphersuites.empty() && SSL_CTX_set_ciphersuites(context, options.ciphersuites.c_str()) != 1) {
-    return invalid("Failed to configure ciphersuites: " + options.ciphersuites);
+    return invalid_input("Failed to configure ciphersuites: " + options.ciphersuites);
   }
   return Done{};
 }
@@ -225,24 +223,24 @@ Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
     own.key_file_pass = options.client_key_file_pass;
     return read_for_client(own);
   }
-  if (options.cert_file.empty()) return invalid("No tls-cert-file configured!");
-  if (options.key_file.empty()) return invalid("No tls-key-file configured!");
+  if (options.cert_file.empty()) return invalid_input("No tls-cert-file configured!");
+  if (options.key_file.empty()) return invalid_input("No tls-key-file configured!");
   if (options.needs_ca && options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
-    return invalid(
+    return invalid_input(
         "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication or "
         "tls-auth-clients are enabled!");
   }
   ERR_clear_error();
   std::unique_ptr<Context> context(new Context);
   context->server_.reset(SSL_CTX_new(TLS_method()));
-  if (context->server_ == nullptr) return invalid("Cannot create a TLS context: " + last_error());
+  if (context->server_ == nullptr) return invalid_input("Cannot create a TLS context: " + last_error());
   if (const Status configured = configure_server(context->server_.get(), options); !configured)
     return configured.error();
   context->server_certificate_ = describe(SSL_CTX_get0_certificate(context->server_.get()));
   context->ca_certificate_ = first_to_expire(context->server_.get());
   if (!options.client_cert_file.empty() && !options.client_key_file.empty()) {
     context->client_.reset(SSL_CTX_new(TLS_method()));
-    if (context->client_ == nullptr) return invalid("Cannot create a TLS context: " + last_error());
+    if (context->client_ == nullptr) return invalid_input("Cannot create a TLS context: " + last_error());
     const KeyPair pair{options.client_cert_file, options.client_key_file, options.client_key_file_pass};
     if (const Status configured = configure(context->client_.get(), options, pair); !configured)
       return configured.error();
@@ -257,7 +255,7 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   context->check_ = check;
   context->client_.reset(SSL_CTX_new(TLS_method()));
   SSL_CTX* client = context->client_.get();
-  if (client == nullptr) return invalid("Cannot create a TLS context: " + last_error());
+  if (client == nullptr) return invalid_input("Cannot create a TLS context: " + last_error());
   const Status configured = configure(client, options, {options.cert_file, options.key_file, options.key_file_pass});
   if (!configured) return configured.error();
   if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {

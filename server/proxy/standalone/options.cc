@@ -50,10 +50,6 @@ constexpr auto kProxyDirectives = std::to_array<std::string_view>({"nodes",
                                                                    "pidfile",
                                                                    "supervised"});
 
-Error invalid(std::string message) {
-  return {ErrorCode::kInvalid, std::move(message)};
-}
-
 bool applies_to_proxy(std::string_view name) {
   if (name.starts_with("tls-")) return name != "tls-proxy-port" && name != "tls-auth-clients-user";
   return std::ranges::find(kProxyDirectives, name) != kProxyDirectives.end();
@@ -61,7 +57,7 @@ bool applies_to_proxy(std::string_view name) {
 
 Status refuse_directives_of_nodes(const replica::Settings& settings) {
   if (settings.given("cluster-secret")) {
-    return invalid("A proxy must not have the cluster-secret, which gives full access. Set proxy-secret instead");
+    return invalid_input("A proxy must not have the cluster-secret, which gives full access. Set proxy-secret instead");
   }
   std::string_view refused;
   if (!settings.values().users.empty()) refused = "user";
@@ -70,7 +66,7 @@ Status refuse_directives_of_nodes(const replica::Settings& settings) {
     if (settings.given(directive.name) && !applies_to_proxy(directive.name)) refused = directive.name;
   }
   if (refused.empty()) return Done{};
-  return invalid(
+  return invalid_input(
       fmt::format("'{}' is a directive of a node. 'redraft-server proxy --help' lists those of a proxy", refused));
 }
 
@@ -86,11 +82,11 @@ Result<std::vector<std::string>> parse_nodes(std::string text) {
     const std::uint64_t port = resp::parse_uint64(word.substr(colon + 1)).value_or(0);
     if (word[colon] != ':' || host.empty() || host.find_first_of("=@/") != std::string::npos || port == 0 ||
         port > 65535) {
-      return invalid(fmt::format("'{}' in nodes is not HOST:PORT", word));
+      return invalid_input(fmt::format("'{}' in nodes is not HOST:PORT", word));
     }
     nodes.push_back(fmt::format("{}:{}", host, port));
   }
-  if (nodes.empty()) return invalid("A proxy needs --nodes HOST:PORT,HOST:PORT with the addresses of some nodes");
+  if (nodes.empty()) return invalid_input("A proxy needs --nodes HOST:PORT,HOST:PORT with the addresses of some nodes");
   return nodes;
 }
 

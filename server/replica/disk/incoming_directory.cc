@@ -20,10 +20,6 @@ constexpr const char* kMovingRecord = "/incoming/moving";
 constexpr std::array kIncomingFolders{"/wal", "/snapshot"};
 constexpr std::uint64_t kIncomingSyncInterval_bytes = std::uint64_t{32} << 20;
 
-Error incoming_refusal(std::string message) {
-  return {ErrorCode::kInvalid, std::move(message)};
-}
-
 bool is_name_of_data_file(std::string_view name) {
   if (name == "identity" || name == "vote") return true;
   if (!name.starts_with("wal/") && !name.starts_with("snapshot/")) return false;
@@ -47,7 +43,7 @@ Status IncomingDirectory::execute(const Step& step) {
       return discard();
     case Step::Kind::kWrite:
     case Step::Kind::kVerify:
-      if (!receiving_) return incoming_refusal("no transfer is in progress");
+      if (!receiving_) return invalid_input("no transfer is in progress");
       done = step.kind == Step::Kind::kWrite ? write(step) : verify(step.number, step.bytes);
       break;
   }
@@ -73,8 +69,8 @@ Status IncomingDirectory::begin(std::uint64_t bytes) {
 }
 
 Status IncomingDirectory::write(const Step& step) {
-  if (!is_name_of_data_file(step.name)) return incoming_refusal("a data directory has no file of that name");
-  if (step.bytes.size() > missing_bytes_) return incoming_refusal("the files are larger than announced");
+  if (!is_name_of_data_file(step.name)) return invalid_input("a data directory has no file of that name");
+  if (step.bytes.size() > missing_bytes_) return invalid_input("the files are larger than announced");
   if (step.name != file_name_) {
     if (Status closed = close_file(); !closed) return closed;
     Result<std::unique_ptr<File>> file = files_.open(incoming() + "/" + step.name, OpenMode::kCreateNew);
@@ -84,7 +80,7 @@ Status IncomingDirectory::write(const Step& step) {
     file_bytes_ = 0;
   }
   if (step.number != file_bytes_) {
-    return incoming_refusal(fmt::format("{} continues at offset {}, not at {}", step.name, file_bytes_, step.number));
+    return invalid_input(fmt::format("{} continues at offset {}, not at {}", step.name, file_bytes_, step.number));
   }
   if (Status written = file_->write_at(file_bytes_, std::array{std::string_view(step.bytes)}); !written) return written;
   file_bytes_ += step.bytes.size();
@@ -104,7 +100,7 @@ Status IncomingDirectory::close_file() {
 
 Status IncomingDirectory::verify(std::uint64_t node, std::string_view record) {
   receiving_ = false;
-  if (missing_bytes_ != 0) return incoming_refusal(fmt::format("{} bytes have not arrived", missing_bytes_));
+  if (missing_bytes_ != 0) return invalid_input(fmt::format("{} bytes have not arrived", missing_bytes_));
   if (Status closed = close_file(); !closed) return closed;
   const std::string folder = incoming();
   const Result<DirectoryReport> report = report_directory(files_, folder);
@@ -114,7 +110,7 @@ Status IncomingDirectory::verify(std::uint64_t node, std::string_view record) {
   const raft::Configuration& members = report->configuration;
   if (identity.cluster_id == ClusterId{} || identity.node_id != node || members.members().size() != 1 ||
       !members.is_recorded(raft::NodeId{node}, raft::Incarnation{identity.incarnation})) {
-    return incoming_refusal(fmt::format("the files are not the directory of a cluster whose only node is {}", node));
+    return invalid_input(fmt::format("the files are not the directory of a cluster whose only node is {}", node));
   }
   Result<std::unique_ptr<File>> file = files_.open(folder + "/record.tmp", OpenMode::kCreateNew);
   Status done = file ? (*file)->write_at(0, std::array{record}) : file.error();
@@ -129,8 +125,8 @@ Status IncomingDirectory::install(std::string_view record) {
   std::string stored(record.size() + 1, '\0');
   const Result<std::unique_ptr<File>> file = files_.open(path_ + kVerifiedRecord, OpenMode::kRead);
   const Result<std::size_t> size = file ? (*file)->read_at(0, stored) : file.error();
-  if (!size && size.error().code != ErrorCode::kNotFound) return incoming_refusal(size.error().message);
-  if (!size || stored.substr(0, *size) != record) return incoming_refusal("this node has not received that restore");
+  if (!size && size.error().code != ErrorCode::kNotFound) return invalid_input(size.error().message);
+  if (!size || stored.substr(0, *size) != record) return invalid_input("this node has not received that restore");
   return rename_record(kVerifiedRecord, kClearingRecord);
 }
 

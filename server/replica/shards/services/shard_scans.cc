@@ -27,10 +27,6 @@ constexpr std::string_view kScanDefinitionError = "TRYAGAIN The shards did not a
 constexpr std::string_view kScanSizeError =
     "ERR The partial results of the shards exceed 1 GiB. Ask for fewer documents or fields";
 
-Error scan_error(std::string_view line) {
-  return {ErrorCode::kInvalid, std::string(line)};
-}
-
 }  // namespace
 
 ShardScans::ShardScans(ShardCalls& calls, std::string id, std::span<const std::string_view> arguments,
@@ -63,7 +59,7 @@ Status ShardScans::repeat_attempt(std::string_view error) {
     request_.pauses_moves = true;
   }
   if (failed_attempts_ > kFailedScansMax && calls_.now_us() >= first_failure_us_ + kFailingScansMax_us) {
-    return scan_error(error);
+    return invalid_input(error);
   }
   begin_attempt(failed_attempts_ > 2 ? ShardCalls::kRetryPause_us : 0);
   return Done{};
@@ -90,14 +86,14 @@ Result<search::Progress> ShardScans::advance(const store::SlotTable& table) {
 
 Status ShardScans::receive(ShardId shard, Part& part) {
   const CallReply reply = std::move(**std::exchange(part.reply, nullptr));
-  if (!reply.is_done()) return scan_error(kScanSilenceError);
+  if (!reply.is_done()) return invalid_input(kScanSilenceError);
   const std::optional<ScanResponse> response = reply.result<ScanResponse>();
   if (!response || response->kind == ScanResponse::Kind::kLost) {
     fetch(shard, part = {.scan = ++last_scan_, .heard_us = part.heard_us}, ShardCalls::kRetryPause_us);
     return Done{};
   }
   if (response->kind == ScanResponse::Kind::kOtherDefinition) return repeat_attempt(kScanDefinitionError);
-  if (response->kind == ScanResponse::Kind::kFailed) return scan_error(response->data);
+  if (response->kind == ScanResponse::Kind::kFailed) return invalid_input(response->data);
   if (response->kind == ScanResponse::Kind::kNoSlots) part.state = Part::State::kWithoutResult;
   if (response->kind == ScanResponse::Kind::kPiece) {
     if (const Status status = add_piece(part, *response); !status) return status.error();
@@ -110,8 +106,8 @@ Status ShardScans::receive(ShardId shard, Part& part) {
 Status ShardScans::add_piece(Part& part, const ScanResponse& piece) {
   std::uint64_t others = 0;
   for (const auto& [shard, other] : parts_) others += &other == &part ? 0 : other.size;
-  if (piece.size > kResultBytesMax || others + piece.size > kResultBytesMax) return scan_error(kScanSizeError);
-  if (others + piece.size > bytes_max_) return scan_error(commands::kOverTransientMax);
+  if (piece.size > kResultBytesMax || others + piece.size > kResultBytesMax) return invalid_input(kScanSizeError);
+  if (others + piece.size > bytes_max_) return invalid_input(commands::kOverTransientMax);
   part.size = piece.size;
   part.term = piece.term;
   part.serial = piece.serial;
