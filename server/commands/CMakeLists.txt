@@ -4,8 +4,8 @@ add_library(commands
   acl.cc acl_selector.cc
   # what handlers share
   arguments.cc glob.cc keyspace.cc scan_options.cc set_options.cc string_condition.cc string_text.cc watch.cc
-  memory/charged_execution.cc memory/memory_budget.cc memory/memory_claims.cc memory/memory_demand.cc memory/nominal_size.cc
-  shards/key_transfer.cc shards/shard_access.cc
+  memory/charged_execution.cc memory/memory_budget.cc memory/memory_claims.cc memory/memory_demand.cc
+  memory/nominal_size.cc shards/key_transfer.cc shards/shard_access.cc
   # bits and serialized values
   bit_scan.cc bitfield.cc bitmaps.cc bitop.cc evict.cc hyperloglog.cc hyperloglogs.cc migrate.cc populate.cc
   rdb/crc64.cc rdb/dump_file.cc rdb/listpack.cc rdb/load.cc rdb/load_stream.cc rdb/lzf.cc rdb/old_forms.cc rdb/reader.cc rdb/save.cc
@@ -17,8 +17,8 @@ add_library(commands
   streams.cc streams_deletion.cc streams_groups.cc streams_info.cc streams_kit.cc streams_pending.cc
   streams_nack.cc streams_producers.cc streams_reading.cc
   # arrays
-  arrays/access.cc arrays/aggregates.cc arrays/doubles.cc arrays/info.cc arrays/reads.cc arrays/search.cc arrays/writes.cc
-  rdb/arrays.cc regex.cc regex_syntax.cc
+  arrays/access.cc arrays/aggregates.cc arrays/doubles.cc arrays/info.cc arrays/reads.cc arrays/search.cc
+  arrays/writes.cc rdb/arrays.cc regex.cc regex_syntax.cc
   # scripts and functions
   function_dump.cc functions.cc script_calls.cc script_host.cc script_run.cc shards/script_trial.cc scripts.cc
   # the families

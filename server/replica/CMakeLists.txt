@@ -19,24 +19,25 @@ target_link_libraries(metrics PUBLIC settings commands basics)
 
 # The replicated state, and all code that changes it: a function of the entries.
 add_library(state
-  state/config_plan.cc state/config_record.cc state/shards/copy_marks.cc state/shards/map_changes.cc state/shards/map_records.cc
-  state/shards/borrowed_keys.cc state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc
-  state/shards/split_replies.cc state/shards/undo_log.cc state/shards/undoable_scripts.cc
-  state/shards/mixed_commit.cc state/shards/part_runner.cc
-  state/acl_file.cc state/audit_range.cc state/entry_payload.cc state/fragments.cc state/logged_command.cc
-  state/lookahead.cc state/skipped_commands.cc state/once.cc state/own_users.cc state/password_hash.cc state/state_machine.cc state/transactions.cc state/user_changes.cc
-  state/search_changes.cc state/session_requests.cc state/shards/catalog.cc state/shards/move_jobs.cc)
+  state/acl_file.cc state/audit_range.cc state/config_plan.cc state/config_record.cc state/entry_payload.cc
+  state/fragments.cc state/logged_command.cc state/lookahead.cc state/once.cc state/own_users.cc state/password_hash.cc
+  state/search_changes.cc state/session_requests.cc state/skipped_commands.cc state/state_machine.cc
+  state/transactions.cc state/user_changes.cc
+  state/shards/borrowed_keys.cc state/shards/catalog.cc state/shards/copy_marks.cc state/shards/map_changes.cc
+  state/shards/map_records.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc state/shards/part_runner.cc
+  state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc
+  state/shards/split_replies.cc state/shards/undo_log.cc state/shards/undoable_scripts.cc)
 target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.
 add_library(disk
-  disk/archive/archive.cc disk/archive/archive_contents.cc disk/archive/archive_feed.cc disk/archive/archive_folder.cc disk/archive/archive_log.cc
-  disk/archive/archive_manifest.cc disk/archive/archive_restore.cc disk/archive/archiver.cc disk/archive/commit_filter.cc
   disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/graph_files.cc
-  disk/archive/legacy_archive.cc
-  disk/incoming_directory.cc disk/write_access.cc disk/log_bounds.cc disk/log_contents.cc disk/long_log.cc disk/log_retention.cc
+  disk/incoming_directory.cc disk/log_bounds.cc disk/log_contents.cc disk/log_retention.cc disk/long_log.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc
-  disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc)
+  disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc disk/write_access.cc
+  disk/archive/archive.cc disk/archive/archive_contents.cc disk/archive/archive_feed.cc disk/archive/archive_folder.cc
+  disk/archive/archive_log.cc disk/archive/archive_manifest.cc disk/archive/archive_restore.cc disk/archive/archiver.cc
+  disk/archive/commit_filter.cc disk/archive/legacy_archive.cc)
 target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fmt)
 
 # Links to the other nodes, and who is a member.
@@ -49,13 +50,13 @@ target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE Ope
 
 # One Raft group: the log, the state, and what joins them.
 add_library(group
-  group/applying.cc group/archive_link.cc
-  group/audit.cc group/changed_defaults.cc group/command_costs.cc group/consistency_check.cc
-  group/distance.cc group/eviction.cc group/reservations.cc
-  group/group.cc group/logged_clock.cc group/logical_clock.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc
-  group/machine_memory.cc group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc
-  group/read_rounds.cc group/replicated_log.cc group/snapshot_pace.cc group/snapshots.cc group/start_over.cc
-  group/graph_builder.cc group/index_memory.cc group/index_scan.cc group/search_scans.cc)
+  group/applying.cc group/archive_link.cc group/audit.cc group/changed_defaults.cc group/command_costs.cc
+  group/consistency_check.cc group/distance.cc group/eviction.cc group/graph_builder.cc group/group.cc
+  group/index_memory.cc group/index_scan.cc group/logged_clock.cc group/logical_clock.cc group/machine_memory.cc
+  group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc group/read_rounds.cc
+  group/replicated_log.cc group/reservations.cc group/search_scans.cc group/snapshot_pace.cc group/snapshots.cc
+  group/start_over.cc
+  group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 
 add_subdirectory(shards)

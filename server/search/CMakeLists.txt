@@ -10,11 +10,13 @@ add_library(search_expressions
 target_link_libraries(search_expressions PUBLIC search_rows)
 
 add_library(search
-  scan/best_hits.cc scan/candidates.cc definition.cc index/dictionary.cc index/document.cc scan/evaluator.cc scan/explain.cc index/field_indexes.cc geo.cc
-  index/index.cc index/index_data.cc scan/info.cc index/key_rules.cc loader.cc scan/matcher.cc index/number_tree.cc scan/plan.cc index/postings.cc query/query_options.cc
-  query/query_parser.cc query/query_text.cc scan/search_merge.cc scan/search_request.cc scan/search_scan.cc scan/tag_values.cc text.cc index/text_table.cc
-  schema_check.cc query/value_clauses.cc scan/vector_sources.cc
-  phonetic.cc query/query_weights.cc scan/scoring.cc scan/sieve.cc index/sorted_terms.cc scan/statistics.cc scan/term_walk.cc index/word_index.cc)
+  definition.cc geo.cc loader.cc phonetic.cc schema_check.cc text.cc
+  index/dictionary.cc index/document.cc index/field_indexes.cc index/index.cc index/index_data.cc index/key_rules.cc
+  index/number_tree.cc index/postings.cc index/sorted_terms.cc index/text_table.cc index/word_index.cc
+  query/query_options.cc query/query_parser.cc query/query_text.cc query/query_weights.cc query/value_clauses.cc
+  scan/best_hits.cc scan/candidates.cc scan/evaluator.cc scan/explain.cc scan/info.cc scan/matcher.cc scan/plan.cc
+  scan/scoring.cc scan/search_merge.cc scan/search_request.cc scan/search_scan.cc scan/sieve.cc scan/statistics.cc
+  scan/tag_values.cc scan/term_walk.cc scan/vector_sources.cc)
 target_link_libraries(search
   PUBLIC json search_expressions search_rows search_vector store
   PRIVATE ${STEMMER_LIBRARY} ${UTF8PROC_LIBRARY})
