@@ -2,7 +2,6 @@
 #include <limits>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"

@@ -5,7 +5,6 @@
 #include <iterator>
 #include <tuple>
 #include <utility>
-#include <vector>
 
 #include "base/little_endian.h"
 #include "resp/number.h"

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
-#include <utility>
 
 #include "base/little_endian.h"
 #include "server/store/codec.h"

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 #include <algorithm>
-#include <array>
 #include <cstdio>
 #include <sstream>
 #include <string_view>

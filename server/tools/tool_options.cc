@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 #include <cstdlib>
-#include <string_view>
 #include <utility>
 
 namespace redraft::tools {

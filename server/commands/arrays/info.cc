@@ -2,7 +2,6 @@
 // arrays differently, so it computes the figures from the used indexes: they are what Redis would need for them.
 #include <algorithm>
 #include <bit>
-#include <optional>
 
 #include "server/commands/arguments.h"
 #include "server/commands/arrays/access.h"

@@ -5,7 +5,6 @@
 
 #include "server/commands/context.h"
 #include "server/commands/keyspace.h"
-#include "server/commands/memory/memory_demand.h"
 #include "server/commands/memory/nominal_size.h"
 
 namespace redraft::commands {

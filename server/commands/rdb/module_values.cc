@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <deque>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "server/commands/rdb/cbor.h"

@@ -1,7 +1,6 @@
 #include "server/commands/search/access.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <vector>
 

@@ -20,7 +20,6 @@
 #include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
 #include "server/net/polled_socket.h"
-#include "server/replica/settings/settings.h"
 
 namespace redraft::net {
 

@@ -3,7 +3,6 @@
 #include <uv.h>
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <string_view>
 #include <thread>

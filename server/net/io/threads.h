@@ -2,7 +2,6 @@
 
 #include <uv.h>
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>

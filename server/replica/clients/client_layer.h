@@ -7,7 +7,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "server/replica/clients/backpressure.h"
 #include "server/replica/clients/blocking/blocked_clients.h"

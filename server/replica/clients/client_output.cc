@@ -1,7 +1,5 @@
 #include "server/replica/clients/client_output.h"
 
-#include <algorithm>
-
 #include "server/commands/scripts.h"
 
 namespace redraft::replica {

@@ -1,6 +1,5 @@
 #include "server/replica/clients/command_names.h"
 
-#include <algorithm>
 #include <array>
 
 #include "server/commands/letter_case.h"

@@ -19,7 +19,6 @@
 #include "server/replica/subscribers/pubsub.h"
 #include "server/replica/subscribers/recent_channels.h"
 #include "server/replica/subscribers/tracking.h"
-#include "server/store/store.h"
 
 namespace redraft::replica {
 

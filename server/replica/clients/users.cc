@@ -1,6 +1,5 @@
 #include "server/replica/clients/users.h"
 
-#include <map>
 #include <utility>
 #include <vector>
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
 #include "base/crc32c.h"
 #include "raft/stored.h"
 #include "server/replica/disk/incoming_directory.h"

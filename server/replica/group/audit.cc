@@ -1,6 +1,5 @@
 #include "server/replica/group/audit.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/check.h"

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "server/commands/memory/memory_demand.h"
 #include "server/commands/scripts.h"

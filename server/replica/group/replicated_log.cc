@@ -7,9 +7,7 @@
 #include <utility>
 #include <variant>
 
-#include "base/check.h"
 #include "raft/quorum.h"
-#include "server/replica/cluster_id.h"
 #include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {

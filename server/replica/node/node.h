@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "raft/membership.h"
 #include "server/replica/clients/client_layer.h"
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/group.h"

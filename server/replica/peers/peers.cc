@@ -3,10 +3,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "base/check.h"
 #include "base/little_endian.h"
 #include "base/planted.h"
 #include "raft/keepalive.h"

@@ -5,10 +5,7 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <vector>
 
-#include "base/hex.h"
-#include "raft/handshake.h"
 #include "raft/membership.h"
 #include "raft/message.h"
 #include "raft/output.h"

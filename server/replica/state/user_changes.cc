@@ -1,6 +1,5 @@
 #include "server/replica/state/user_changes.h"
 
-#include <algorithm>
 #include <map>
 #include <utility>
 

@@ -7,7 +7,6 @@
 
 #include "server/search/aggregate/budget.h"
 #include "server/search/aggregate/partial_result.h"
-#include "server/search/scan/matcher.h"
 
 namespace redraft::search::aggregate {
 

@@ -14,7 +14,6 @@
 #include "server/search/index/document.h"
 #include "server/search/index/number_tree.h"
 #include "server/search/index/word_index.h"
-#include "server/search/text.h"
 #include "server/search/vector/graph.h"
 #include "server/store/breather.h"
 #include "server/store/packed.h"

@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <memory>
-#include <string_view>
 
 #include "server/search/definition.h"
 #include "server/search/query/clause.h"

@@ -1,6 +1,5 @@
 #include "server/search/scan/candidates.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 

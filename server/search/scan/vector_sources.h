@@ -5,7 +5,6 @@
 
 #include "server/search/scan/best_hits.h"
 #include "server/search/scan/candidates.h"
-#include "server/search/vector/graph.h"
 
 namespace redraft::search {
 

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <iterator>
-#include <string_view>
 #include <utility>
 #include <vector>
 

@@ -7,7 +7,6 @@
 
 #include "resp/writer.h"
 #include "server/commands/context.h"
-#include "server/commands/waiters.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/proxy/proxied_clients.h"
 #include "server/replica/clients/reads/reply_order.h"

@@ -4,7 +4,6 @@
 #include <initializer_list>
 #include <map>
 #include <span>
-#include <string>
 #include <string_view>
 
 #include "resp/writer.h"

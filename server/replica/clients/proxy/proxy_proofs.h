@@ -5,7 +5,6 @@
 #include <string>
 #include <string_view>
 
-#include "resp/writer.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/shards/link/shard_network.h"

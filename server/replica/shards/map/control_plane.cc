@@ -1,7 +1,6 @@
 #include "server/replica/shards/map/control_plane.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "server/replica/peers/peers.h"
 

@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string_view>
-#include <vector>
 
 #include "server/replica/shards/map/control_requests.h"
 

@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string>
 
 #include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/moves/job_messages.h"

@@ -5,7 +5,6 @@
 #include <map>
 #include <string>
 
-#include "server/store/codec.h"
 #include "server/store/slot_table.h"
 
 namespace redraft::replica {

@@ -1,7 +1,6 @@
 // Keeps a script that needs another shard from running by half (docs/internals/shards.md, "Undoing a request").
 
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "server/commands/scripts.h"
