@@ -5,7 +5,7 @@
 
 namespace redraft::generator {
 
-// The commands that a comparison with a real server leaves out, and why. docs/develop/redis-semantics.md lists the
+// The commands that a comparison with a real server leaves out, and why. docs/reference/differences.md lists the
 // differences that users can see.
 
 // Whether the command should behave as it does in that server. Valkey gets only its own forms of commands, and a few

@@ -28,11 +28,11 @@ constexpr std::string_view kUsage =
     "  --crashes   the same as --aim crashes\n"
     "  --shards N  simulate sharded clusters of N shards; with a range such as 1-5, each seed draws a number\n"
     "  --searches  with --shards: further clients search documents, and create and drop indexes\n"
-    "  --scenario NAME  with --shards: run only this scenario (docs/internals/testing.md), or with `mixed` none\n"
-    "  --bug NAME  plant a bug (docs/internals/testing.md has the names); the run succeeds when it is found\n"
+    "  --scenario NAME  with --shards: run only this one of tests/sim/shards/scenarios.cc, or with `mixed` none\n"
+    "  --bug NAME  plant a bug (--table prints the names); the run succeeds when it is found\n"
     "  --twice     run each seed twice and compare the traces\n"
     "  --trace     print everything that happens, with one seed\n"
-    "  --table     the seeds needed for each planted bug, or for one, as docs/internals/testing.md shows them\n";
+    "  --table     the seeds needed for each planted bug, or for one\n";
 
 std::optional<Aim> aim_by_name(std::string_view name) {
   const auto found = std::ranges::find(kAimNames, name);
