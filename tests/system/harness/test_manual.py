@@ -132,6 +132,6 @@ class Reference(unittest.TestCase):
         self.assertEqual(missing_from_sources(messages), [])
 
     def test_quoted_log_lines_are_in_the_sources(self):
-        lines = column(ROOT / "docs/operate/troubleshooting.md", "Log line")
+        lines = column(REFERENCE / "log-messages.md", "Log line")
         self.assertTrue(lines)
         self.assertEqual(missing_from_sources(lines), [])
