@@ -1,4 +1,4 @@
-"""A cluster behind HAProxy, with the configuration that docs/develop/connect.md prints. Only the ports are replaced."""
+"""A cluster behind HAProxy, with the configuration of docs/reference/clients.md. Only the ports are replaced."""
 
 import re
 import shutil
@@ -13,7 +13,7 @@ needs_haproxy = unittest.skipUnless(shutil.which("haproxy"), "HAProxy is not ins
 
 
 def documented():
-    page = (ROOT / "docs/develop/connect.md").read_text()
+    page = (ROOT / "docs/reference/clients.md").read_text()
     return textwrap.dedent(page[page.index("    defaults\n"):page.index("\n\n", page.index("    listen followers\n"))])
 
 

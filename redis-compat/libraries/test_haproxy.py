@@ -1,4 +1,4 @@
-"""Tests HAProxy in front of a cluster with a password, configured as in docs/develop/connect.md. Clients that know one
+"""Tests HAProxy in front of a cluster with a password, set up as in docs/reference/clients.md. Clients that know one
 address must continue when a node is killed or paused, and must stay connected while a command is slow."""
 
 import signal

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from cluster import ROOT
 
-FENCED = re.compile(r"^```\w*\n(.*?)^```", re.MULTILINE | re.DOTALL)
+FENCED = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 INDENTED = re.compile(r"(?<=\n\n)(?: {4}.*\n)+")
 PROGRAMS = ("sudo|redraft-server|redraft-admin|helm|redis-cli|redis-server|systemctl|journalctl|apt|kubectl|"
             r"docker|podman|rclone|aws|gcloud|curl|openssl|promtool|ninja|cmake|chown|install|\./\w+")
@@ -20,10 +20,10 @@ class Recipe(NamedTuple):
 
 
 def recipes_in(page):
-    """Indented blocks are split at empty lines."""
+    """Indented blocks are split at empty lines. Pictures are left out."""
     prose = FENCED.sub("", page)
     spans = [" ".join(span.split()) for span in re.findall("`([^`]+)`", INDENTED.sub("", prose))]
-    blocks = FENCED.findall(page) + INDENTED.findall(prose)
+    blocks = [text for language, text in FENCED.findall(page) if language != "mermaid"] + INDENTED.findall(prose)
     return [textwrap.dedent(block).strip() for block in blocks] + list(filter(INLINE_COMMAND.match, spans))
 
 
@@ -41,6 +41,19 @@ def find(page, part):
     if len(texts) != 1:
         raise LookupError(f"{page} has {len(texts)} recipes that contain {part!r}")
     return texts[0]
+
+
+@functools.cache
+def example_lines() -> list[str]:
+    paths = sorted([*ROOT.glob("examples/*.py"), *ROOT.glob("examples/hello/[hH]ello.*")])
+    return [line for path in paths for line in path.read_text().splitlines()]
+
+
+def is_excerpt(text: str) -> bool:
+    """Returns whether a program in examples/ has these lines, at any depth of indentation."""
+    lines, wanted = example_lines(), text.splitlines()
+    return any(textwrap.dedent("\n".join(lines[first:first + len(wanted)])) == text
+               for first, line in enumerate(lines) if line.strip() == wanted[0])
 
 
 def variants(synopsis):

@@ -1,6 +1,7 @@
 """Every recipe of the manual, as pasted, on a cluster with snapshots, a compacted log, changed members, users and TLS.
 
-A new recipe needs a test that names it in @runs, or an entry in NOT_RUN. Each test leaves three members behind.
+A new recipe needs a test that names it in @runs, or an entry in NOT_RUN, unless it is an excerpt of a program in
+examples/, which test_examples.py runs. Each test leaves three members behind.
 """
 
 import functools
@@ -20,6 +21,7 @@ import npm
 from cluster import ROOT, SERVER, Cluster, Process, RedisServer, free_ports, wait_for
 from manual import pages
 from manual.machines import PASSWORD, PackagedCluster
+from shards.sharded import Sharded
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 # page: {a part of the recipe: why it is not run here}. The empty part stands for all recipes of the page.
@@ -28,22 +30,24 @@ NOT_RUN = {
         "./quickstart": "installs packages, builds, and uses fixed ports",
         "./runtests": "runs this test",
         "restart:": "sample output",
-        "redraft-server proxy": "names a command",
-        "redis-cli -c": "names a client",
+        "increments lost": "sample output",
+        "import redis": "sessions/test_demo.py runs it",
     },
     "backup.md": {
         **dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
         "D/shard-1": "uses fixed ports; disasters/archived.py runs the same commands",
     },
+    "clients.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
     "command-line.md": {"Usage:": "the output of the program"},
     "commands.md": {"redraft-admin ": "names a command"},
     "configuration.md": {"redis-cli --cluster": "names a client", "redraft-admin bootstrap": "names a command",
                          "redraft-server proxy": "names a command"},
     "glossary.md": {"redraft-server proxy": "names a command"},
     "connect.md": {
-        **dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+        **dict.fromkeys(("hello.", "Hello.java"), "test_examples.py runs it, with the library installed"),
         "redraft-server proxy": "uses fixed ports; sessions/test_demo.py starts it with these options",
     },
+    "data-transfer.md": {"redis-cli --cluster backup": "needs a Redis Cluster"},
     "deploy.md": {
         **dict.fromkeys(("initial-cluster 1=", "initial-slots none", "bootstrap --nodes", "SET greeting"),
                         "needs machines without other settings; test_deploy_page.py runs it"),
@@ -60,18 +64,24 @@ NOT_RUN = {
         "podman ": "needs a container runtime; tests/kubernetes runs it",
     },
     "kubernetes.md": {"": "they need an engine; tests/kubernetes runs them"},
-    "locks.md": {"UPDATE printer": "SQL for the application's own database"},
+    "locks.md": {"$ examples/": "test_examples.py runs it"},
+    "log-messages.md": {"redraft-admin ": "names a command"},
     "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
     "migrate.md": {
         "redis-cli --cluster backup": "needs a Redis Cluster",
         "dump.rdb.indexes": "import/test_modules.py runs it",
     },
+    "overview.md": {"./quickstart demo": "sessions/test_demo.py runs it"},
     "performance.md": {"redis-cli --pipe": "names a client", "bench/report": "takes minutes on an idle machine"},
     "poison-commands.md": {"redis-cli --pipe": "names a client",
                            "READ bomb": "tests/faults/test_poison_reads.py runs it"},
+    "queue.md": {
+        **dict.fromkeys(("examples/job_queue.py", "kill -9", "./quickstart"), "test_queue_page.py runs it"),
+        "apt install python3-redis": "./runtests installs that package",
+    },
+    "recipes.md": {"$ examples/": "test_examples.py runs it"},
     "recovery.md": dict.fromkeys(("--nodes 10.0.", "$a bootstrap no", "-h 10.0.1.3 recover"),
                                  "needs shards; disasters/test_recovery_page.py runs it"),
-    "retries.md": {"func once(": "a Go function without a program around it"},
     "security.md": {
         "openssl rand": "does not involve redraft",
         "systemctl restart": "needs a running systemd",
@@ -80,6 +90,7 @@ NOT_RUN = {
     },
     "shards.md": {"": "they start clusters of their own on fixed ports; the suite shards runs the same commands"},
     "sizing.md": {"snapshot size": "a formula"},
+    "standby.md": {"": "needs two regions; disasters/test_standby_page.py runs it"},
     "tls.md": {"./quickstart --tls": "installs packages, builds, and uses fixed ports"},
     "upgrade.md": {
         "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
@@ -106,8 +117,14 @@ class Coverage(unittest.TestCase):
     def test_every_recipe_is_run_or_listed_with_a_reason(self):
         run = {pages.Recipe(page, pages.find(page, part)) for page, part in RUN}
         unknown = [recipe for recipe in pages.all_recipes()
-                   if recipe not in run and not any(part in recipe.text for part in NOT_RUN.get(recipe.page, ()))]
+                   if recipe not in run and not pages.is_excerpt(recipe.text)
+                   and not any(part in recipe.text for part in NOT_RUN.get(recipe.page, ()))]
         self.assertFalse(unknown, "run these in test_recipes.py, or add them to its NOT_RUN")
+
+    def test_an_excerpt_has_whole_lines_of_an_example(self):
+        self.assertTrue(pages.is_excerpt("finally:\n    r.execute_command(\"DELIFEQ\", name, owner)"))
+        self.assertFalse(pages.is_excerpt("finally:\nr.execute_command(\"DELIFEQ\", name, owner)"))
+        self.assertFalse(pages.is_excerpt("r.execute_command"))
 
     def test_all_kinds_of_recipes_are_found(self):
         page = "Run `redis-cli\nPING`, not `bind`.\n\n    a\n      b\n\n1. Then\n\n       c\n\n```sh\nd\n\n    e\n```\n"
@@ -117,18 +134,29 @@ class Coverage(unittest.TestCase):
 class DocumentRecipes(unittest.TestCase):
     """These have a node of their own, because the other recipes export their data to a Redis without modules."""
 
+    def assert_transcript(self, port: int, transcript: str) -> None:
+        """Types the lines that begin with "> " into redis-cli, and expects the other lines as its output."""
+        lines = transcript.splitlines()
+        typed = "".join(f"{line[2:]}\n" for line in lines if line.startswith("> "))
+        output = subprocess.run(["redis-cli", "--no-raw", "-h", "127.0.0.1", "-p", str(port)], input=typed, text=True,
+                                capture_output=True, check=True, timeout=60).stdout
+        # redis-cli prints the duration of a slow command after its reply.
+        self.assertEqual([line for line in output.splitlines() if not re.fullmatch(r"\([\d.]+s\)", line)],
+                         [line for line in lines if not line.startswith("> ")])
+
     @runs("bloom.md", "BF.RESERVE seen")
     @runs("json.md", "JSON.SET order:1")
     @runs("search.md", "FT.CREATE items")
-    def test_examples(self, bloom, json, search):
-        with Cluster(1) as cluster, cluster.wait_leader().connect() as node:
-            def replies(lines):
-                return [node.ask(*shlex.split(line, comments=True)) for line in lines]
-            self.assertEqual(replies(bloom.splitlines()), [b"OK", 1, [1, 0]])
-            session = json.replace("> ", "").splitlines()
-            self.assertEqual(replies(session[::2]), [line.strip('"').encode() for line in session[1::2]])
-            _, _, found, groups = replies(search.splitlines())
-            self.assertEqual((found[:2], groups), ([1, b"item:1"], [1, [b"color", b"red", b"mean", b"12"]]))
+    @runs("redis-semantics.md", "MSET alice")
+    def test_examples(self, *transcripts):
+        with Cluster(1, options=("--cluster-enabled", "yes")) as cluster:
+            for transcript in transcripts:
+                self.assert_transcript(cluster.wait_leader().port, transcript)
+
+    @runs("shards.md", "DECRBY alice")
+    def test_a_transaction_across_shards(self, transcript):
+        with Sharded(3, proxy=True) as cluster:
+            self.assert_transcript(cluster.nodes[0].proxy_port, transcript)
 
     @runs("search.md", "FT.CREATE open")
     def test_an_index_with_a_filter(self, create):
@@ -496,25 +524,22 @@ class Recipes(unittest.TestCase):
         subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True, timeout=60,
                        stdout=subprocess.DEVNULL)
 
-    @runs("locks.md", "SET lock:printer", "EVAL")
     @runs("retries.md", "CLIENT ONCE 17", "XADD orders")
-    def test_locks_and_retries(self, take, release, once, streams):
+    def test_idempotency_keys(self, once, streams):
         once = re.sub(r"\d{13}", str(time.time_ns() // 1_000_000), once)
         with self.cluster.connect() as node:
             def replies(recipe):
                 return [node.ask(*shlex.split(line, comments=True)) for line in recipe.splitlines()]
-            taken, token = replies(take)
-            self.assertEqual((taken, token > 0, replies(release)), (b"OK", True, [1]))
             for recipe in (once, streams):
                 self.assertEqual(replies(recipe), replies(recipe))
 
     @runs("retries.md", "import time, uuid, redis", "async function once")
     def test_retry_functions(self, python, javascript):
         port, before = self.follower.proxy_port, self.ask("INCR", "visits")
-        exec(python.replace("port=9001", f"port={port}, password='{PASSWORD}'"), {})
+        exec(python.replace("port=7000", f"port={port}, password='{PASSWORD}'"), {})
         npm.install()
         program = ("import crypto from 'node:crypto'; import Redis from 'ioredis';\n"
-                   + javascript.replace("port: 9001", f"port: {port}, password: '{PASSWORD}'")
+                   + javascript.replace("port: 7000", f"port: {port}, password: '{PASSWORD}'")
                    + "\nawait once('incr', 'visits'); redis.disconnect();")
         subprocess.run(["node", "--input-type=module", "-e", program], cwd=npm.DIRECTORY, check=True, timeout=60)
         self.assertEqual(int(self.ask("GET", "visits")), before + 2)
