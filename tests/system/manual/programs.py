@@ -100,6 +100,12 @@ class Breakpoint:
     def wait(self) -> None:
         assert self.reached.wait(TIMEOUT_S), f"the program did not send {self.command} {self.nth} times"
 
+    def step(self) -> None:
+        """Passes on only the first command of a held pipeline."""
+        end = self.request.index(b"\r\n*") + 2
+        self.server.sendall(self.request[:end])
+        self.request = self.request[end:]
+
     def resume(self) -> None:
         self.server.sendall(self.request)
 

@@ -116,6 +116,17 @@ class Recipes(WithProxy):
         self.assertLess(*(int(line.split()[-1]) for line in lines))
         self.assertEqual(self.ask("EXISTS", "lock:printer"), 0)
 
+    def test_a_lock_whose_token_was_lost_is_acquired_again(self) -> None:
+        program, acquisition = self.start_until("examples/fenced_lock.py printer.db a", "SET", nth=1)
+        acquisition.step()
+        wait_for(lambda: self.ask("PERSIST", "lock:printer"), "lock")
+        before = self.ask("CLIENT", "LASTINDEX")
+        self.cluster.wait_leader().kill()
+        self.cluster.wait_leader()
+        acquisition.resume()
+        line, = program.finish()
+        self.assertGreater(int(line.removeprefix("a accepted with token ")), before)
+
     def test_a_holder_whose_lock_has_expired_can_neither_write_nor_release(self) -> None:
         example = self.load("fenced_lock.py")
         printer = example["open_printer"](self.folder / "printer.db")
