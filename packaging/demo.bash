@@ -2,23 +2,36 @@
 # `./quickstart demo`: kills, hangs and restarts the three nodes in turn, while plain clients use the standalone proxy.
 # ./quickstart sources this file, which uses its functions. The clients are bare sockets, because redis-cli would hide
 # a lost connection by sending the command again.
+#
+# The clients and the faults also serve demo_compare.bash. They reach the servers through the functions whose names
+# begin with the value of `system`: connect, prepare_victim, has_ended, recover and clean_up.
 
 counter=quickstart-demo:$$:counter
 queue=quickstart-demo:$$:queue
 counting_clients=4
+patience_s=40  # how long the clients may take to resume after a fault
+hang_s=3
+send=request  # the clients' retry policy
 
-connect() { exec 3<>"/dev/tcp/127.0.0.1/${proxy:?}"; }
+redraft_connect() { exec 3<>"/dev/tcp/127.0.0.1/${proxy:?}"; }
 
 read_reply() { IFS= read -r -t 30 -u 3 reply 2>/dev/null && reply=${reply%$'\r'}; }
 
-# request WORD...: sends a command once, and sets `reply` to the first line of its reply. Records any error.
-request() {
-  if ! { printf '%s\r\n' "$*" >&3 2>/dev/null && read_reply; }; then
-    say "$1: the connection was closed, or no reply came within 30 s" >>"$work/errors"
-    connect || exit
+# attempt WORD...: sends a command once, and sets `reply` to the first line of its reply, or to the reason for none.
+attempt() {
+  if ! { printf '%s\r\n' "$*" 2>/dev/null >&3 && read_reply; }; then
+    reply="the connection was closed, or no reply came within 30 s"
     return 1
   fi
-  [[ $reply != -* ]] || { say "$1: $reply" >>"$work/errors"; return 1; }
+  [[ $reply != -* ]]
+}
+
+# request WORD...: makes one attempt, and records any error.
+request() {
+  attempt "$@" && return
+  say "$1: $reply" >>"$work/errors"
+  [[ $reply == -* ]] || "${system}_connect" || exit
+  return 1
 }
 
 # Waits $1 seconds without starting a process, and fails once the clients are to stop.
@@ -27,13 +40,13 @@ pace() {
   [ ! -e "$work/stop" ] && kill -0 $$ 2>/dev/null
 }
 
-# Prints a line for each acknowledged INCR: the microseconds since the previous one.
+# Prints a line for each acknowledged INCR: the microseconds since the previous one, and the new value.
 count() {
   local last=${EPOCHREALTIME//[!0-9]/} now
   while pace 0.002; do
-    request INCR "$counter" || continue
+    "$send" INCR "$counter" || continue
     now=${EPOCHREALTIME//[!0-9]/}
-    say $((now - last))
+    say $((now - last)) "${reply#:}"
     last=$now
   done
 }
@@ -43,7 +56,7 @@ produce() {
   local job=0
   while pace 0.005; do
     job=$((job + 1))
-    if request RPUSH "$queue" "$job"; then say "$job"; fi
+    if "$send" RPUSH "$queue" "$job"; then say "$job"; fi
   done
 }
 
@@ -52,7 +65,7 @@ consume() {
   local last=""
   while [ -z "$last" ] && kill -0 $$ 2>/dev/null; do
     [ ! -e "$work/produced-all" ] || last=yes
-    if request BLPOP "$queue" 0.5 && [ "$reply" = "*2" ]; then
+    if "$send" BLPOP "$queue" 0.5 && [ "$reply" = "*2" ]; then
       read_reply && read_reply && read_reply && read_reply && say "$reply"
       last=""
     fi
@@ -62,7 +75,18 @@ consume() {
 # start_client FUNCTION FILE
 start_client() {
   : >"$work/$2"
-  (trap '' INT HUP PIPE; exec 4<>"$work/idle"; connect; "$1") >>"$work/$2" &
+  (trap '' INT HUP PIPE; exec 4<>"$work/idle"; "${system}_connect"; "$1") >>"$work/$2" &
+}
+
+start_clients() {
+  local number
+  for number in $(seq "$counting_clients"); do
+    start_client count "count$number"
+    writers+=($!)
+  done
+  start_client produce produced
+  writers+=($!)
+  start_client consume consumed
 }
 
 stop_clients() {
@@ -86,16 +110,24 @@ within() {
 
 leads() { [ "$(cli "$1" ROLE | head -1)" = master ]; }
 
-has_ended() { ! running "$1" >/dev/null && ! in_use "$1" && ! in_use $(($1 + 10000)); }
+redraft_has_ended() { ! running "$1" >/dev/null && ! in_use "$1" && ! in_use $(($1 + 10000)); }
 
 has_joined() { [ "$(cli "$1" PING)" = PONG ] && [[ $(cli "$1" INFO raft) == *raft_leader_addr:127.* ]]; }
 
 make_leader() { leads "$1" || { cli "$1" CLUSTER FAILOVER >/dev/null; sleep 0.1; leads "$1"; }; }
 
+# Lets the node lead whose turn is $1, counted from 0, and sets `victim` and `victim_pid`.
+redraft_prepare_victim() {
+  victim=$((7001 + $1 % 3))
+  within 30 make_leader "$victim" ||
+    fail "the node on port $victim did not become leader within 30 s; the logs: $logs"
+  victim_pid=$(running "$victim") || fail "the node on port $victim has ended; its log: cluster/$victim/log"
+}
+
 # Starts the node that was killed or shut down. Ctrl-C must not reach it before it has left this process group.
-restart_victim() {
+redraft_recover() {
   [ -n "$killed" ] || return 0
-  within 20 has_ended "$killed" || fail "the node on port $killed did not end within 20 s"
+  within 20 redraft_has_ended "$killed" || fail "the node on port $killed did not end within 20 s"
   (trap '' INT HUP; start >/dev/null) || exit
   within 60 has_joined "$killed" || fail "the node on port $killed did not rejoin; its log: cluster/$killed/log"
   killed=""
@@ -109,42 +141,53 @@ shut_down() { killed=$1; kill "$2"; }
 hang() {
   hung=$2
   kill -STOP "$2"
-  sleep 3
+  sleep "$hang_s"
   kill -CONT "$2"
   hung=""
 }
 
-# strike LABEL FAULT PORT: lets the node lead and fail, and prints the longest time between two acknowledgements of a
-# counting client.
+# strike LABEL FAULT TURN: lets the leader fail, and prints the longest time between two acknowledgements of a counting
+# client.
 strike() {
-  local pid client before=() pause
-  within 30 make_leader "$3" || fail "the node on port $3 did not become leader within 30 s; the logs: cluster/700?/log"
+  local victim victim_pid client before=() pause
+  "${system}_prepare_victim" "$3"
   sleep 1
-  pid=$(running "$3") || fail "the node on port $3 has ended; its log: cluster/$3/log"
   for client in $(seq "$counting_clients"); do before[client]=$(lines "$work/count$client"); done
-  "$2" "$3" "$pid"
-  [ -z "$killed" ] || within 20 has_ended "$3" || fail "the node on port $3 did not end within 20 s"
+  "$2" "$victim" "$victim_pid"
+  [ -z "$killed" ] || within 20 "${system}_has_ended" "$victim" ||
+    fail "the node on port $victim did not end within 20 s"
   for client in "${!before[@]}"; do
-    within 40 has_lines "$work/count$client" $(($(lines "$work/count$client") + 2)) ||
-      fail "the clients did not resume within 40 s; the logs: cluster/700?/log"
+    within "$patience_s" has_lines "$work/count$client" $(($(lines "$work/count$client") + 2)) ||
+      fail "the clients did not resume within $patience_s s; the logs: $logs"
   done
-  pause=$(for client in "${!before[@]}"; do tail -n +$((before[client] + 1)) "$work/count$client"; done |
-    sort -n | tail -1)
-  say "$1 the leader on port $3, clients paused for $((pause / 1000)) ms, errors so far: $(lines "$work/errors")"
-  restart_victim
+  pause=$(for client in "${!before[@]}"; do tail -n +$((before[client] + 1)) "$work/count$client"; done | longest_ms)
+  say "$1 the leader on port $victim, clients paused for $pause ms, errors so far: $(lines "$work/errors")"
+  "${system}_recover"
 }
+
+# crash_and_hang CRASHES
+crash_and_hang() {
+  local number
+  for number in $(seq "$1"); do strike "crash $number: killed" crash $((number - 1)); done
+  strike "hang:    stopped" hang 0
+}
+
+# Reads the lines of counting clients, and prints their longest pause.
+longest_ms() { awk '$1 > longest { longest = $1 } END { print int(longest / 1000) }'; }
+
+jobs_lost() { comm -23 <(sort "$work/produced") <(sort -u "$work/consumed") | wc -l; }
+
+jobs_doubled() { sort "$work/consumed" | uniq -d | wc -l; }
 
 # Prints the results, and fails unless every write ran exactly once and no client saw an error.
 report() {
-  local acknowledged stored lost twice errors
+  local acknowledged stored errors
   acknowledged=$(lines "$work"/count*)
   stored=$(cli "$proxy" GET "$counter") || stored="no reply"
-  lost=$(comm -23 <(sort "$work/produced") <(sort -u "$work/consumed") | wc -l)
-  twice=$(sort "$work/consumed" | uniq -d | wc -l)
   errors=$(lines "$work/errors")
   say "counter: $acknowledged increments acknowledged, ${stored:-0} stored"
   say "queue:   $(lines "$work/produced") jobs acknowledged, $(lines "$work/consumed") received," \
-    "$lost lost, $twice received twice"
+    "$(jobs_lost) lost, $(jobs_doubled) received twice"
   say "errors:  $errors"
   sort "$work/errors" | uniq -c
   if [ "$acknowledged" != "$stored" ] || [ "$(<"$work/produced")" != "$(<"$work/consumed")" ] || [ "$errors" != 0 ]
@@ -154,19 +197,33 @@ report() {
 
 remove_keys() { [[ $(cli "$proxy" DEL "$counter" "$queue") =~ ^[0-9]+$ ]]; }
 
-clean_up() {
-  trap '' INT TERM HUP PIPE
-  touch "$work/stop"
-  [ -z "$hung" ] || kill -CONT "$hung"
-  (restart_victim) || true
+redraft_clean_up() {
+  (redraft_recover) || true
   stop_clients
   rm -r "$work"
   within 20 remove_keys || fail "could not delete the keys $counter and $queue"
 }
 
-# demo CRASHES
-demo() {
-  local port number
+# begin_run SYSTEM LOGS
+begin_run() {
+  system=$1 logs=$2 work=$(mktemp -d) writers=() killed="" hung=""
+  trap end_run EXIT
+  trap 'exit 130' INT
+  trap 'exit 143' TERM HUP PIPE
+  mkfifo "$work/idle"
+  : >"$work/errors"
+}
+
+end_run() {
+  trap '' INT TERM HUP PIPE
+  trap - EXIT
+  touch "$work/stop" "$work/give-up"
+  [ -z "$hung" ] || kill -CONT "$hung"
+  "${system}_clean_up"
+}
+
+require_cluster() {
+  local port
   [ "${shards:?}" = 1 ] ||
     fail "the demo needs the three nodes of one shard, and ./cluster has $shards shards." \
       "To delete their data and start again: ./quickstart stop && rm -r cluster && ./quickstart"
@@ -177,26 +234,17 @@ demo() {
   [ "$(cli "$proxy" PING)" = PONG ] || fail "the demo needs the proxy on port $proxy to answer, without a password"
   # shellcheck disable=SC2034  # `start` reads it
   [ "$(cli 7001 CONFIG GET tls-port | tail -1)" = 0 ] || tls=yes
+}
 
-  work=$(mktemp -d) writers=() killed="" hung=""
-  trap clean_up EXIT
-  trap 'exit 130' INT
-  trap 'exit 143' TERM HUP PIPE
-  mkfifo "$work/idle"
-  : >"$work/errors"
+# demo CRASHES
+demo() {
+  local turn
+  require_cluster
+  begin_run redraft "cluster/700?/log"
   say "$counting_clients clients increment a counter and 2 work a queue at the proxy on port $proxy. None retries."
-  for number in $(seq "$counting_clients"); do
-    start_client count "count$number"
-    writers+=($!)
-  done
-  start_client produce produced
-  writers+=($!)
-  start_client consume consumed
-  for number in $(seq "$1"); do
-    strike "crash $number: killed" crash $((7001 + (number - 1) % 3))
-  done
-  strike "hang:    stopped" hang 7001
-  for port in 7001 7002 7003; do strike "restart: shut down" shut_down "$port"; done
+  start_clients
+  crash_and_hang "$1"
+  for turn in 0 1 2; do strike "restart: shut down" shut_down "$turn"; done
   stop_clients
   report
 }

@@ -5,19 +5,23 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 from bench import namespaces
 from cluster import ROOT, SERVER, Cluster, wait_for
+from manual import pages
 from resp import Connection
 
 PORTS = (7001, 7002, 7003)
+REDIS_PORTS = (7201, 7202, 7203, 7301, 7302, 7303)
 
 
-class Demo(unittest.TestCase):
+class Quickstart(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         if not namespaces.isolate():
@@ -27,8 +31,8 @@ class Demo(unittest.TestCase):
             (root / folder).mkdir(parents=True)
         shutil.copy(ROOT / "quickstart", root)
         shutil.copy(SERVER, root / "build/release/redraft-server")  # quickstart knows its nodes by this path
-        script = (ROOT / "packaging/demo.bash").read_text()
-        (root / "packaging/demo.bash").write_text(script)
+        for script in ("packaging/demo.bash", "packaging/demo_compare.bash"):
+            shutil.copy(ROOT / script, root / script)
         (root / "cmake/packages.txt").touch()
         (root / "cmake/build").symlink_to(shutil.which("true"))
         cls.addClassCleanup(cls.quickstart, "stop")
@@ -58,6 +62,13 @@ class Demo(unittest.TestCase):
     def assert_nothing_is_left(self):
         self.assertEqual([self.ask(port, "PING") for port in PORTS], [b"PONG"] * 3)
         self.assertEqual(self.ask(7000, "KEYS", "*"), [b"quickstart"])
+
+
+class Demo(Quickstart):
+    def test_the_client_code_of_the_readme(self):
+        code = pages.find("README.md", "import redis")
+        output = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60)
+        self.assertEqual(output.strip(), code.rpartition("# ")[2])
 
     def test_the_proxy_is_offered_first(self):
         self.assertRegex(self.started.stdout, r"Paste:\n  redis-cli -p 7000 .*\n  \./quickstart demo ")
@@ -105,3 +116,65 @@ class Demo(unittest.TestCase):
         done = self.quickstart("demo")
         self.assertEqual(done.returncode, 1)
         self.assertIn("the demo needs the three nodes of one shard, and ./cluster has 2 shards", done.stdout)
+
+
+class Comparison(Quickstart):
+    def assert_redis_has_ended(self):
+        for port in REDIS_PORTS:
+            with self.assertRaises(ConnectionRefusedError):
+                socket.create_connection(("127.0.0.1", port), timeout=30).close()
+
+    def read_until(self, demo, start):
+        lines = []
+        for line in demo.stdout:
+            lines.append(line)
+            if line.startswith(start):
+                return "".join(lines)
+        self.fail("".join(lines))
+
+    def test_both_systems_meet_the_same_faults_and_redraft_loses_nothing(self):
+        """What Redis loses depends on timing, so any number will do there."""
+        demo = self.start_demo("--compare", "--crashes", "1")
+        output, _ = demo.communicate(timeout=900)
+        self.assertEqual(demo.returncode, 0, output)
+        self.assertEqual(re.findall(r"^(\w+).* port (\d\d)\d\d, clients paused", output, re.MULTILINE),
+                         [("crash", "72"), ("hang", "72"), ("crash", "70"), ("hang", "70")])
+        for writes in ("increments", "jobs"):
+            self.assertRegex(output, rf"{writes} acknowledged +[1-9]\d* +[1-9]\d*\n"
+                                     rf"{writes} lost +\d+ +0\n{writes} doubled +\d+ +0\n")
+        self.assertRegex(output, r"commands sent again +[1-9]\d* +0\n")
+        self.assert_redis_has_ended()
+        self.assert_nothing_is_left()
+
+    def test_redis_has_the_printed_settings_and_ends_on_ctrl_c(self):
+        demo = self.start_demo("--compare")
+        output = self.read_until(demo, "crash 1")
+        settings = re.search(r"^  servers: +(.*)", output, re.MULTILINE)[1].split(", ")
+        self.assertIn("appendfsync always", settings)
+        survivor = 7203 if "port 7202," in output else 7202
+        for name, value in map(str.split, settings):
+            self.assertEqual(self.ask(survivor, "CONFIG", "GET", name)[1].decode(), value)
+        os.killpg(demo.pid, signal.SIGINT)
+        output, _ = demo.communicate(timeout=300)
+        self.assertEqual(demo.returncode, 130, output)
+        self.assert_redis_has_ended()
+
+    def test_lost_and_doubled_writes_do_not_cancel_out(self):
+        work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # The counter ends at 6. The values 2 and 9 were rolled back, and no client received 3, 4 or 5.
+        for name, text in {"count1": "10 1\n7000 2\n10 9\n", "count2": "10 2\n10 6\n", "errors": "INCR: closed\n",
+                           "produced": "1\n2\n3\n4\n", "consumed": "1\n4\n4\n"}.items():
+            (work / name).write_text(text)
+        script = "source packaging/demo.bash; source packaging/demo_compare.bash; work=$0; figures 6"
+        output = subprocess.check_output(["bash", "-euc", script, work], cwd=self.root, text=True, timeout=60)
+        self.assertEqual(output.splitlines(),
+                         ["increments acknowledged:5", "increments lost:2", "increments doubled:3",
+                          "jobs acknowledged:4", "jobs lost:2", "jobs doubled:1",
+                          "commands sent again:1", "longest pause (ms):7"])
+
+    def test_a_port_of_another_program_is_refused(self):
+        with socket.create_server(("127.0.0.1", 7302)):
+            done = self.quickstart("demo", "--compare")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("port 7302 is in use", done.stdout)
+        self.assert_redis_has_ended()
