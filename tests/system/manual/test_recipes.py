@@ -28,7 +28,6 @@ LONG = bool(os.environ.get("REDRAFT_LONG"))
 NOT_RUN = {
     "README.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports",
-        "./runtests": "runs this test",
         "restart:": "sample output",
         "increments lost": "sample output",
         "import redis": "sessions/test_demo.py runs it",
@@ -56,7 +55,6 @@ NOT_RUN = {
     },
     "errors.md": {"redraft-admin recover": "names a command"},
     "info.md": {"raft_node1:": "sample output"},
-    "proxy-protocol.md": {"client ──┐": "a drawing"},
     "install.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports; packages/test_debian.py installs the package",
         "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
@@ -65,7 +63,6 @@ NOT_RUN = {
     },
     "kubernetes.md": {"": "they need an engine; tests/kubernetes runs them"},
     "locks.md": {"$ examples/": "test_examples.py runs it"},
-    "log-messages.md": {"redraft-admin ": "names a command"},
     "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
     "migrate.md": {
         "redis-cli --cluster backup": "needs a Redis Cluster",
