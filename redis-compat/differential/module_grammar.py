@@ -1,7 +1,7 @@
 """Seeded commands for modules.py: searches, aggregations, cursors, options and Bloom filters.
 
 Keys are written in the order of their names, so that Redis's order of documents is redraft's order of keys. The
-generator avoids the inputs that docs/develop/search.md lists under "Differences from Redis".
+generator avoids the inputs that docs/reference/differences.md lists under "Search".
 """
 
 import random

@@ -26,7 +26,7 @@ from resp import Connection, Reply  # noqa: E402
 RECORDING = Path(__file__).with_name("modules.jsonl.gz")
 STEPS_PER_SEED = 300
 PAGES_MAX = 100
-# Redis refuses some commands that redraft answers. docs/develop/search.md lists them under "Accepted input".
+# Redis refuses some commands that redraft answers. docs/reference/differences.md lists them under "Accepted input".
 ACCEPTED_ONLY_HERE = re.compile(r"Syntax error|not loaded nor in pipeline|Invalid numeric range")
 
 

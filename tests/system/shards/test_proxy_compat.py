@@ -24,7 +24,7 @@ def names(script, *titles):
     return {f"{script}.txt: {title}" for title in titles}
 
 
-# The keys of the next three tables are differences that docs/develop/shards.md lists.
+# The keys of the next three tables are differences that docs/reference/differences.md lists.
 # These cases show the difference wherever the slots are.
 SKIPPED = {
     "the patterns of SORT": names("acl", "SORT's patterns name keys of others")
