@@ -17,6 +17,8 @@ endforeach()
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${docs} RENAME copyright COMPONENT program)
 install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/SECURITY.md DESTINATION ${docs} COMPONENT program)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${docs} COMPONENT program)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/examples DESTINATION ${docs} USE_SOURCE_PERMISSIONS COMPONENT program
+        PATTERN __pycache__ EXCLUDE)
 install(FILES redraft.conf DESTINATION ${docs} COMPONENT program)
 
 # System files are only in the package. They go to Debian's standard paths, regardless of the prefix.
