@@ -1,4 +1,4 @@
-# Generated commands against the production state machine (docs/internals/testing.md).
+# Generated commands against the production state machine (docs/internals/generator.md).
 add_library(generator
   checked_node.cc documents.cc episode.cc generator.cc grammar.cc invariants.cc redis_mirror.cc values.cc workload.cc
   comparison.cc equivalence.cc known_differences.cc reference_server.cc reply_tree.cc server_process.cc
