@@ -211,7 +211,7 @@ class FirstPrograms(WithProxy):
         (self.folder / "node_modules").symlink_to(npm.DIRECTORY / "node_modules")
         self.assert_counts_once("hello.mjs")
 
-    @unittest.skipUnless((GO / "src/github.com/gomodule/redigo").exists(), "redigo is installed for --long")
+    @unittest.skipUnless((GO / "src/github.com/gomodule/redigo").exists(), "redigo is installed from --ci on")
     def test_go(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, GOCACHE=str(self.folder / "go-cache")))
         self.assert_counts_once("hello.go")
