@@ -22,7 +22,7 @@ struct ShardingCheck {
   std::uint64_t commands = 0;
   std::uint64_t cross_slot_commands = 0;
   std::map<std::string, tools::ShardingObstacle> obstacles;  // by `what`
-  std::vector<std::string> unchecked_nodes;           // they have no traffic of their own, but have settings
+  std::vector<std::string> unchecked_nodes;                  // they have no traffic of their own, but have settings
 
   void add(const tools::ShardingObstacle& obstacle) {
     const auto [known, is_new] = obstacles.try_emplace(obstacle.what, obstacle);

@@ -96,7 +96,7 @@ class Archiver {
   ArchiveFeed::Offer offer_;  // what the feed offered when the current `step` call began
   ArchiveFolder folder_;
   std::optional<FolderState> state_;  // unset while the archive folder still has to be opened
-  std::uint64_t retry_us_ = 0;      // no pass before this time
+  std::uint64_t retry_us_ = 0;        // no pass before this time
   std::uint64_t next_interval_us_ = 0;
   std::uint64_t next_survey_us_ = 0;
   std::uint64_t next_recheck_us_ = 0;  // the snapshots in `corrupt_` are not retried before this time
