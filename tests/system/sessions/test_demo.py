@@ -64,6 +64,23 @@ class Quickstart(unittest.TestCase):
         self.assertEqual(self.ask(7000, "KEYS", "*"), [b"quickstart"])
 
 
+class Rebuilt(Quickstart):
+    def test_the_nodes_are_recognized_after_the_linker_has_replaced_their_program(self):
+        server = self.root / "build/release/redraft-server"
+        for port in (7000, *PORTS):
+            self.addCleanup(self.end, os.pidfd_open(int(self.pid(port))))
+        server.rename(server.with_name(".mold-abcdef")).unlink()
+        shutil.copy(SERVER, server)
+        again = self.quickstart()
+        self.assertEqual(again.returncode, 0, again.stdout)
+        self.assertEqual(self.quickstart("stop").stdout.count("stopping"), 4)
+
+    def end(self, pidfd):
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+        os.close(pidfd)
+
+
 class Demo(Quickstart):
     def test_the_client_code_of_the_readme(self):
         code = pages.find("README.md", "import redis")
