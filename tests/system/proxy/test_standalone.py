@@ -115,9 +115,12 @@ class Faults(unittest.TestCase):
         for number in range(3):
             publisher.ask("PUBLISH", "news", number)
             self.assertEqual(subscriber.read().plain(), [b"message", b"news", b"%d" % number])
-            await_heartbeats(proxy, cluster.wait_leader())  # they prove that the subscriber has missed nothing
-            fail_leader(cluster, cluster.nodes, None, PAUSE)
+            leader = cluster.wait_leader()
+            await_heartbeats(proxy, leader)  # they prove that the subscriber has missed nothing
+            leader.signal(signal.SIGSTOP)
+            wait_for(lambda: publisher.ask("DBSIZE") == 0, "new leader")
             self.assertEqual(subscriber.ask("PING"), [b"pong", b""])
+            leader.signal(signal.SIGCONT)
 
     def test_a_node_that_comes_back_as_a_cluster_of_its_own_gets_no_client(self):
         cluster = self.enterContext(Cluster(short_timeout=True))
