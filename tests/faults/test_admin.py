@@ -28,6 +28,10 @@ class UselessFollowers(unittest.TestCase):
             leader = cluster.hand_over(cluster.nodes[0])
 
             def fill():
+                # The node deletes files to recover from a full disk. Open files keep their space.
+                for path in filter(Path.is_file, (disk / "3").rglob("*")):
+                    with contextlib.suppress(FileNotFoundError):
+                        self.enterContext(open(path, "rb"))
                 with contextlib.suppress(OSError), open(disk / "filler", "ab", buffering=0) as filler:
                     filler.write(bytes(32 << 20))
                 with leader.connect() as connection:
