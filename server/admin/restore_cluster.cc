@@ -31,11 +31,6 @@ struct PreparedShard {
   RestoreRecord record;
 };
 
-Error source_error(const Error& error, Console& console) {
-  console.set_exit_status(static_cast<int>(net::status_of_start(error)));
-  return {error.code, "Restore failed, and nothing was changed: " + error.message};
-}
-
 Result<NamedNodes::Sizes> sizes_in_source(tools::LazySource& source, Console& console) {
   const Result<tools::RestoreSource*> data = source.read();
   const Result<tools::RestorePlan> plan = data ? (*data)->plan() : data.error();
@@ -190,6 +185,11 @@ Status complete_restore(std::vector<NodeGroup>& groups, Console& console) {
 }
 
 }  // namespace
+
+Error source_error(const Error& error, Console& console) {
+  console.set_exit_status(static_cast<int>(net::status_of_start(error)));
+  return {error.code, "Restore failed, and nothing was changed: " + error.message};
+}
 
 Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& options, Console& console) {
   for (const std::string_view offline : {"--dir", "--shard", "--node-id"}) {

@@ -5,6 +5,9 @@
 
 namespace redraft::admin {
 
+// Returns the error for a backup or an archive that cannot be read, and sets the matching exit status.
+[[nodiscard]] Error source_error(const Error& error, Console& console);
+
 // Runs `restore --nodes`.
 [[nodiscard]] Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& options, Console& console);
 

@@ -12,10 +12,9 @@
 #include "server/admin/full_group.h"
 #include "server/admin/handlers.h"
 #include "server/admin/named_nodes.h"
+#include "server/admin/restore_cluster.h"
 #include "server/admin/shards.h"
 #include "server/commands/feature_level.h"
-#include "server/net/disk_threads.h"
-#include "server/net/exit_status.h"
 #include "server/replica/state/shards/map_records.h"
 #include "server/tools/directory_owner.h"
 #include "server/tools/restore/lazy_source.h"
@@ -138,11 +137,6 @@ void print_shard_plan(const RemainingShards& cluster, const std::string& target,
   for (const std::string& warning : point.warnings) console.note("Warning: skipped a corrupt file: " + warning);
 }
 
-Error unreadable_source(const Error& error, Console& console) {
-  console.set_exit_status(static_cast<int>(net::status_of_start(error)));
-  return {error.code, "Restore failed, and nothing was changed: " + error.message};
-}
-
 // Prints the plan and asks. Then creates the data directory of a copy that reattaches itself.
 Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, tools::LazySource& input,
                                          tools::RestoreDestination to, const std::string& target, Console& console) {
@@ -153,7 +147,7 @@ Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, tools::LazySo
   if (!contact) return contact.error();
   const Result<tools::RestoreSource*> source = input.read();
   const Result<tools::LoneShard> copy = source ? (*source)->describe_alone(cluster.lost) : source.error();
-  if (!copy) return unreadable_source(copy.error(), console);
+  if (!copy) return source_error(copy.error(), console);
   const Result<SlotFates> fates = copy->state.active() ? predict_fates(cluster, **contact, copy->state)
                                                        : refusal("At that time, the group was not a shard yet");
   const Status fits = fates ? check_copy_fits(cluster, **contact, copy->state, *fates) : fates.error();
@@ -164,7 +158,7 @@ Result<replica::RestoredPoint> make_copy(RemainingShards& cluster, tools::LazySo
   if (!confirmed) return confirmed.error();
   to.marks = {.returns = true, .witnesses = cluster.witnesses()};
   const Result<tools::RestoreSummary> summary = (*source)->restore_alone(cluster.lost, to);
-  if (!summary) return unreadable_source(summary.error(), console);
+  if (!summary) return source_error(summary.error(), console);
   return summary->point;
 }
 
@@ -208,7 +202,7 @@ Status restore_onto_nodes(RemainingShards& cluster, tools::LazySource& source, c
   if (!sizes) return sizes.error();
   if (!named->any_has_data()) {
     const Result<tools::RestoreSource*> data = source.read();
-    if (!data) return unreadable_source(data.error(), console);
+    if (!data) return source_error(data.error(), console);
     sizes = NamedNodes::Sizes{(*data)->voters(cluster.lost)};
   }
   Result<std::vector<NodeGroup>> groups = named->groups(*sizes, console);
@@ -242,7 +236,7 @@ Status restore_shard(const Arguments& arguments, Console& console) {
   const Result<std::unique_ptr<tools::ScratchDirectory>> scratch = tools::ScratchDirectory::create();
   if (!scratch) return scratch.error();
   Result<tools::LazySource> source = tools::LazySource::open(*options, **scratch, console);
-  if (!source) return unreadable_source(source.error(), console);
+  if (!source) return source_error(source.error(), console);
   Result<std::vector<Shard>> shards = open_shards(arguments);
   if (!shards) return shards.error();
   if (!is_sharded(*shards)) {
