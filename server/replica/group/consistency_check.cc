@@ -81,7 +81,7 @@ void ConsistencyCheck::apply_verdict(const StateMachine::Effects::Verdict& decid
 void ConsistencyCheck::mark_diverged(const std::string& why) {
   if (diverged_) return;
   diverged_ = true;
-  host_.log(LogLevel::kWarning, fmt::format("{}. The node stops serving clients and exits; when it is restarted, it "
+  host_.log(LogLevel::kWarning, fmt::format("{}. The node stops serving clients, restarts itself, "
                                             "discards its data and fetches a snapshot from a peer",
                                             why));
   DiskRequest request;
