@@ -33,7 +33,7 @@ struct Loaded {
 [[nodiscard]] std::uint16_t save_value(const store::Store& store, const store::Key& key, std::string& to,
                                        store::Breather& breather, std::uint16_t version_max = kVersionMax);
 
-// What a server needs in order to load a type that Redis 7.0 lacks.
+// A type that Redis 7.0 lacks, and the requirements for loading it.
 struct NewerType {
   store::Type type;
   std::string_view module;  // empty if the type needs Redis 8.8 instead
