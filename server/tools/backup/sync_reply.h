@@ -20,7 +20,7 @@ namespace redraft::tools {
     if (!reply && !client.connected()) return reply.error();
     if (!reply) {
       const char* const advice =
-          reply.error().code == ErrorCode::kUnavailable
+          reply.error().message.starts_with("NOMASTERLINK")
               ? "\nUse another node, or add --allow-stale to accept data that may lack recent writes."
               : "";
       return Error{reply.error().code, fmt::format("the server refused SYNC: {}{}", reply.error().message, advice)};

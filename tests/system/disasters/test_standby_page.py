@@ -146,6 +146,9 @@ class StandbyPage(unittest.TestCase):
         for old in self.main:
             old.start()
         self.assert_main_region_stops_serving()
+        refusal = self.paste(leader, "redraft-admin export /mnt/backup/old.rdb --allow-stale", status=1)
+        self.assertIn("CLUSTERDOWN", refusal)
+        self.assertNotIn("--allow-stale", refusal)
         logged = re.findall(r"(?m)^(\d+) .* RPUSH first (\d+)$", self.paste(leader, recipe("redraft-admin log")))
         self.assertEqual([int(number) for index, number in logged if int(index) > last_index],
                          list(range(kept, acknowledged)))
