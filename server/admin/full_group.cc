@@ -23,8 +23,7 @@ Status check_is_full(const Cluster& cluster, const NodeGroup& group) {
   if (cluster.view().text("raft_shard_state") == "detached") {
     return client::not_yet("The group stays detached, because the original of its shard is running");
   }
-  const auto votes = [](const Node& node) { return node.member.votes && node.member.up; };
-  const auto voters = static_cast<std::size_t>(std::ranges::count_if(cluster.nodes(), votes));
+  const std::size_t voters = cluster.voters_up();
   if (voters >= group.voters()) return Done{};
   std::string reason = fmt::format("The group has {} of {} voters.", voters, group.voters());
   std::vector<std::string> absent;

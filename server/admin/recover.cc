@@ -78,25 +78,30 @@ Status restart_survivor(const Survivor& survivor, const std::string& action) {
 
 // Makes the other survivors of the former group new members, and waits for the rest.
 Status complete_recovery(const Survivor& kept, bool is_confirmed, Console& console) {
+  WaitingNode survivor(kept.endpoint, restored_login({}, kept.endpoint.login));
+  if (Status asked = survivor.refresh(); !asked) return asked;
+  const Result<Cluster> before = Cluster::open(survivor.endpoint());
+  if (!before) return before.error();
+  std::vector<Survivor> others;
   for (const std::string& member : kept.former->addresses) {
     Endpoint endpoint = kept.endpoint;
     if (const auto address = client::ServerAddress::parse(member.substr(0, member.find('@'))))
       endpoint.address = *address;
     const Result<Survivor> other = ask_survivor(endpoint);
     if (!other || other->group != kept.former->id) continue;
-    const std::string step =
-        fmt::format("The node at {} moves its data aside, and joins as a new member.", other->endpoint.address.text());
-    console.print(step);
-    if (Status confirmed = is_confirmed ? Done{} : console.confirm("Writes that only this node has are lost.");
-        !confirmed) {
-      return confirmed;
-    }
-    if (Status discarded = restart_survivor(*other, "DISCARD"); !discarded) return discarded;
+    console.print(
+        fmt::format("The node at {} moves its data aside, and joins as a new member.", endpoint.address.text()));
+    others.push_back(*other);
   }
+  // The tool asks only once. During a second question, an emptied node could join the rest of the former group again.
+  Status done =
+      is_confirmed || others.empty() ? Done{} : console.confirm("Writes that only these nodes have are lost.");
+  for (std::size_t i = 0; i < others.size() && done; ++i) done = restart_survivor(others[i], "DISCARD");
+  if (!done) return done;
   console.json().name("survivor").text(kept.endpoint.address.text());
-  WaitingNode survivor(kept.endpoint, restored_login({}, kept.endpoint.login));
-  if (Status asked = survivor.refresh(); !asked) return asked;
-  NodeGroup group = NodeGroup::of_survivor(survivor, kept.former->addresses, kept.former->voters);
+  // If new machines have filled the group, the emptied nodes join in addition to them.
+  const std::size_t voters = std::max(kept.former->voters, before->voters_up() + others.size());
+  NodeGroup group = NodeGroup::of_survivor(survivor, kept.former->addresses, voters);
   const Status full = wait_until_full(group, console);
   if (!full) return refusal(full.error().message + "\nRun this command again to keep waiting");
   return wait_until_healthy(group, 0, console);

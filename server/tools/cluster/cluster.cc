@@ -157,6 +157,11 @@ const Node* Cluster::leader() const {
   return found == nodes_.end() ? nullptr : &*found;
 }
 
+std::size_t Cluster::voters_up() const {
+  const auto votes = [](const Node& node) { return node.member.votes && node.member.up; };
+  return static_cast<std::size_t>(std::ranges::count_if(nodes_, votes));
+}
+
 Result<const Node*> Cluster::find(std::string_view name) const {
   std::string members;
   for (const Node& node : nodes_) {

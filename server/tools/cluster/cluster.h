@@ -62,6 +62,7 @@ class Cluster {
   [[nodiscard]] bool is_outside() const;
   // Returns null if no leader is known.
   [[nodiscard]] const Node* leader() const;
+  [[nodiscard]] std::size_t voters_up() const;
   // Finds a member by its id or its address.
   [[nodiscard]] Result<const Node*> find(std::string_view name) const;
   // Returns the number of committed entries that the node has not applied.

@@ -174,6 +174,16 @@ class StandbyPage(unittest.TestCase):
         self.assert_layout(self.main, learners=[self.standby])
         self.assertEqual([client.ask("GET", "order:17"), numbers(client, "first")], [b"paid", [0, 1]])
 
+    def test_a_second_recover_succeeds_only_when_the_old_nodes_have_joined(self) -> None:
+        for old in self.main:
+            old.signal(signal.SIGSTOP)
+        self.fail_over()
+        for old in self.main:
+            old.signal(signal.SIGCONT)
+        self.assert_main_region_stops_serving()
+        self.paste(self.standby, recipe("10.1.0.1 recover"))
+        self.assertEqual(str(raft(self.standby)).count("role=voter,link=up"), 6)
+
     def test_a_standby_that_has_lost_its_disk_is_added_again(self) -> None:
         self.standby.empty_disk()
         self.standby.start()
