@@ -1,7 +1,6 @@
 #include "server/admin/recover.h"
 
 #include <fmt/core.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <tuple>
