@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -261,6 +262,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   std::optional<redraft::net::ArchiveThread> archive_thread;
   if (archive != nullptr) archive_thread.emplace(*files, *archive, archiver_options(settings, **storage));
   const int status = server->run();
+  if (status == static_cast<int>(ExitStatus::kClean)) redraft::net::ignore_stop_signals();
   apply_record.record().end_process();
   http_port->reset();
   proxy_port->reset();
@@ -276,6 +278,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   server.reset();
   if (const Status ended = (*storage)->end(); !ended.ok()) return refuse(ended.error(), ExitStatus::kDiskFailed);
   if (archive_thread && status == static_cast<int>(ExitStatus::kClean)) {
+    for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { _exit(0); });  // skips the last pass
     const std::uint32_t timeout_s = archive->skips_last_pass() ? 0 : settings.values().shutdown_timeout_s;
     if (!archive_thread->finish(timeout_s)) exit_without_joining_threads();
   }

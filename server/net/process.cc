@@ -211,4 +211,23 @@ void ignore_signals() {
   std::signal(SIGHUP, SIG_IGN);
 }
 
+std::vector<UniqueHandle<uv_signal_t>> watch_stop_signals(Loop& loop, void* owner, uv_signal_cb notify) {
+  const auto init = [&loop](uv_signal_t* handle) { return uv_signal_init(loop.get(), handle); };
+  std::vector<UniqueHandle<uv_signal_t>> handles;
+  for (const int number : {SIGTERM, SIGINT}) {
+    uv_signal_start(handles.emplace_back(make_handle<uv_signal_t>(owner, init)).get(), notify, number);
+  }
+  return handles;
+}
+
+// libuv restores a signal's default action when its last handle closes, so these stay open, on a loop that never runs.
+void ignore_stop_signals() {
+  static std::pair<int, uv_signal_t> watchers[] = {{SIGTERM, {}}, {SIGINT, {}}};
+  const auto ignore = [](uv_signal_t*, int) {};
+  uv_loop_t* const loop = uv_default_loop();  // null if the process has no descriptors left
+  for (auto& [number, handle] : watchers) {
+    if (loop != nullptr && uv_signal_init(loop, &handle) == 0) uv_signal_start(&handle, ignore, number);
+  }
+}
+
 }  // namespace redraft::net

@@ -3,8 +3,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
+#include "server/net/handle.h"
 
 namespace redraft::net {
 
@@ -45,5 +47,8 @@ void raise_stack_limit();
 
 // SIGPIPE and SIGHUP end nothing: a write to a closed socket is an error like others, and a lost terminal is none.
 void ignore_signals();
+[[nodiscard]] std::vector<UniqueHandle<uv_signal_t>> watch_stop_signals(Loop& loop, void* owner, uv_signal_cb notify);
+// Keeps a further SIGTERM or SIGINT from killing a process that is exiting. Call it before closing their libuv handles.
+void ignore_stop_signals();
 
 }  // namespace redraft::net

@@ -21,8 +21,8 @@
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/say.h"
-#include "server/replica/restart_status.h"
 #include "server/net/tls/directives.h"
+#include "server/replica/restart_status.h"
 #include "server/store/store.h"
 
 namespace redraft::net {
@@ -103,8 +103,9 @@ Server::Server(replica::Settings& settings, FileSystem& files, replica::Storage&
       {.context = [this] { return certificates_.get(); }, .required = [this] { return tls::peers_by_tls(settings_); }});
   const std::uint64_t io_threads = number(settings, "io-threads");
   clients_.start_threads(main_loop_.get(), io_threads - 1, io_threads * number(settings, "events-per-io-thread"));
-  watch_signal(SIGTERM);
-  watch_signal(SIGINT);
+  signals_ = watch_stop_signals(main_loop_, this, [](uv_signal_t* handle, int signal_number) noexcept {
+    if (auto* self = static_cast<Server*>(handle->data)) self->signalled(signal_number);
+  });
   replica_ = std::make_unique<replica::Replica>(settings_, *this, random_seed(), now_);
 }
 
@@ -145,17 +146,6 @@ void Server::abandon_data() {
   [[maybe_unused]] static const store::Store* volatile abandoned = nullptr;  // so that a search for leaks finds none
   abandoned = replica_->take_store().release();
 #endif
-}
-
-void Server::watch_signal(int signal_number) {
-  signals_.push_back(
-      make_handle<uv_signal_t>(this, [this](uv_signal_t* handle) { return uv_signal_init(main_loop_.get(), handle); }));
-  uv_signal_start(
-      signals_.back().get(),
-      [](uv_signal_t* handle, int number) noexcept {
-        if (auto* self = static_cast<Server*>(handle->data)) self->signalled(number);
-      },
-      signal_number);
 }
 
 void Server::signalled(int signal_number) {

@@ -5,7 +5,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <csignal>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -39,7 +38,6 @@ class Process {
 
  private:
   void share_settings();
-  void watch_signal(int number);
   void tick_every(std::uint64_t interval_ms);
   void tick();
   void signalled();
@@ -56,7 +54,9 @@ class Process {
 };
 
 Status Process::open(const ProxyPort::Options& options) {
-  for (const int number : {SIGTERM, SIGINT}) watch_signal(number);
+  signals_ = net::watch_stop_signals(loop_, this, [](uv_signal_t* handle, int) noexcept {
+    if (auto* const self = static_cast<Process*>(handle->data)) self->signalled();
+  });
   if (const Status read = certificates_.read(); !read.ok()) {
     return Error{ErrorCode::kInvalid, "Failed to configure TLS: " + read.error().message};
   }
@@ -80,15 +80,6 @@ void Process::share_settings() {
                .maxclients = settings_.values().maxclients,
                .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
                .peer_addresses = std::make_shared<net::HostAddresses>()});
-}
-
-void Process::watch_signal(int number) {
-  signals_.push_back(
-      net::make_handle<uv_signal_t>(this, [this](uv_signal_t* handle) { return uv_signal_init(loop_.get(), handle); }));
-  const auto notify = [](uv_signal_t* handle, int) noexcept {
-    if (auto* const self = static_cast<Process*>(handle->data)) self->signalled();
-  };
-  uv_signal_start(signals_.back().get(), notify, number);
 }
 
 void Process::tick_every(std::uint64_t interval_ms) {
@@ -153,6 +144,7 @@ Status serve(const replica::Settings& settings, const ProxyPort::Options& option
   net::tell_service_manager("STATUS=Ready to accept connections\nREADY=1\n");
   release_startup_pages();
   process.run();
+  net::ignore_stop_signals();
   return Done{};
 }
 

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from cluster import PEER_PORT_OFFSET, SERVER, Cluster, Growing, Process, free_ports, wait_for
+from cluster import PEER_PORT_OFFSET, SERVER, Cluster, Growing, Process, StandaloneProxy, free_ports, wait_for
 from resp import Closed
 
 LIMIT_S = 30
@@ -56,6 +56,18 @@ class WithoutCluster(unittest.TestCase):
                     for number in signals:
                         node.signal(number)
                     self.ended(node)
+
+    def test_further_signals_at_any_point_of_the_shutdown(self):
+        plain, archiving = self.node(), self.node("--archive-dir", tempfile.mkdtemp(dir=self.directory))
+        proxy = self.enterContext(StandaloneProxy([plain]))
+        for name, one in ("proxy", proxy), ("node", plain), ("node with an archive", archiving):
+            with self.subTest(name):
+                def exited():
+                    one.process.send_signal(signal.SIGINT)
+                    one.process.send_signal(signal.SIGTERM)
+                    return one.process.poll() is not None
+                wait_for(exited, "exit", LIMIT_S, 0.0001)
+                self.ended(one)
 
     def test_shutdown(self):
         for make in (self.waiting_for_members, self.joining, self.meeting, self.node):
