@@ -96,6 +96,14 @@ def die_with_parent():
     _libc.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 
 
+def pause(process: subprocess.Popen) -> None:
+    """Sends SIGSTOP and waits until all threads have stopped. Until then, a server can still run new commands."""
+    process.send_signal(signal.SIGSTOP)
+    stopped = os.WSTOPPED | os.WNOHANG | os.WNOWAIT
+    wait_for(lambda: process.poll() is not None or os.waitid(os.P_PID, process.pid, stopped),
+             f"stop of process {process.pid}", step=0.001)
+
+
 class Process:
     """One server: start, stop, kill, pause; its output is beside its directory, in <directory>.log."""
 
@@ -123,7 +131,11 @@ class Process:
                                             preexec_fn=die_with_parent)
 
     def signal(self, number):
-        if self.alive:
+        if not self.alive:
+            return
+        if number == signal.SIGSTOP:
+            pause(self.process)
+        else:
             self.process.send_signal(number)
 
     def kill(self):

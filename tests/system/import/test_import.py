@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from cluster import SERVER, Cluster, RedisServer, free_ports, wait_for
+from cluster import SERVER, Cluster, RedisServer, free_ports, pause, wait_for
 from resp import command
 
 EXPIRING_HASH, MODULE = b"\x19", b"\x07"
@@ -423,7 +423,7 @@ class Import(unittest.TestCase):
             words = [SERVER, "--import", file.name, f"127.0.0.1:{cluster.wait_leader().port}"]
             with subprocess.Popen(words, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as importer:
                 wait_for(lambda: leader.info("clients")["blocked_clients"] == "1", "paused import")
-                importer.send_signal(signal.SIGSTOP)
+                pause(importer)
                 try:
                     leader.ask("CLIENT", "KILL", "TYPE", "normal")
                     leader.ask("CLIENT", "UNPAUSE")

@@ -46,7 +46,6 @@ class WithProxy(unittest.TestCase):
             try:
                 for follower in followers:
                     follower.signal(signal.SIGSTOP)
-                    os.waitid(os.P_PID, follower.pid, os.WSTOPPED)
                 before = node.info("raft")["raft_last_index"]
                 write.resume()
                 wait_for(lambda: node.info("raft")["raft_last_index"] != before, "write in the leader's log")
