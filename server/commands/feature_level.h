@@ -120,7 +120,6 @@ enum class Feature : std::uint8_t {
   kSplitScripts = 4,         // Scripts run in split parts.
   kStuckLocks = 4,           // Lock requests and reads of the whole keyspace do not wait for a stuck lock.
 
-  // This level is not released, so changes to stored results belong here.
   kCachedProxyScripts = 5,    // A proxied client's EVAL enters the replicated cache even if the script only reads.
   kExactWatch = 5,            // EXEC tells apart keys in one place of the WATCH table, or fails (ChangeHistory).
   kInheritedReplies = 5,      // A coordinator logs the participants' replies to an attempt of an earlier term.
@@ -131,6 +130,8 @@ enum class Feature : std::uint8_t {
                               // used up, or if it is a read that is not short (short_reads.h).
   kStandaloneProxy = 5,       // Nodes accept a standalone proxy.
   kTokenOffset = 5,           // A group that replaces another adds an offset to its fencing tokens.
+
+  // This level is not released, so changes to stored results belong here.
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {
@@ -142,8 +143,8 @@ enum class Feature : std::uint8_t {
 
 namespace commands {
 // The levels as data, for the records of commands.
-enum FeatureLevel : std::uint8_t { kFirstLevel = 1, kSecondLevel, kThirdLevel, kFourthLevel, kFifthLevel };
-inline constexpr std::uint8_t kNewestLevel = kFifthLevel;
+enum FeatureLevel : std::uint8_t { kFirstLevel = 1, kSecondLevel, kThirdLevel, kFourthLevel, kFifthLevel, kSixthLevel };
+inline constexpr std::uint8_t kNewestLevel = kSixthLevel;
 }  // namespace commands
 
 }  // namespace redraft
