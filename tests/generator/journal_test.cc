@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/commands/scripts.h"
-#include "server/replica/state/shards/undo_log.h"
+#include "server/replica/state/undo_log.h"
 #include "tests/generator/generator.h"
 #include "tests/generator/invariants.h"
 

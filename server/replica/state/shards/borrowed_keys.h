@@ -14,7 +14,7 @@
 #include "base/result.h"
 #include "server/commands/context.h"
 #include "server/replica/state/shards/shard_steps.h"
-#include "server/replica/state/shards/undo_log.h"
+#include "server/replica/state/undo_log.h"
 #include "server/store/store.h"
 
 namespace redraft::replica {

@@ -8,7 +8,7 @@
 #include "server/replica/state/replies.h"
 #include "server/replica/state/shards/request_keys.h"
 #include "server/replica/state/shards/shard_steps.h"
-#include "server/replica/state/shards/undo_log.h"
+#include "server/replica/state/undo_log.h"
 
 namespace redraft::replica {
 

@@ -1,4 +1,4 @@
-#include "server/replica/state/shards/undo_log.h"
+#include "server/replica/state/undo_log.h"
 
 #include <algorithm>
 #include <vector>
