@@ -265,6 +265,18 @@ void reserve_arguments(lua_State* lua, lua_State* thread, int count) {
   }
 }
 
+// Tells the machine which coroutine runs while this object exists.
+class RunningThread {
+ public:
+  RunningThread(lua_State* caller, lua_State* resumed) : caller_(caller) {
+    if (resumed != nullptr) Machine::of(caller).thread = resumed;
+  }
+  ~RunningThread() { Machine::of(caller_).thread = caller_; }
+
+ private:
+  lua_State* caller_;
+};
+
 // A coroutine counts its instructions from zero, so its making and every resumption cost something by themselves. Lua's
 // own function, an upvalue, runs in this one's frame, so that its messages name the caller.
 int call_original(lua_State* lua, int upvalue, std::uint64_t steps, lua_State* resumed = nullptr, int arguments = 0) {
@@ -272,6 +284,7 @@ int call_original(lua_State* lua, int upvalue, std::uint64_t steps, lua_State* r
   int results = 0;
   try {
     reserve_arguments(lua, resumed, arguments);
+    const RunningThread running(lua, resumed);
     results = lua_tocfunction(lua, lua_upvalueindex(upvalue))(lua);
   } catch (const UnprotectedError&) {
     // Only a failed allocation raises an error in a coroutine that is not running.

@@ -12,17 +12,32 @@ namespace redraft::scripting {
 
 namespace {
 
-constexpr std::size_t kAlignment = std::size_t{1} << 32;
-constexpr std::size_t kReserved = kAlignment + Heap::kRegionSize;
+// Reserves a region at a multiple of its size. The first attempt cuts it from twice the address space. If `ulimit -v`
+// forbids that, the others ask for suitable addresses.
+char* reserve_region() {
+  constexpr std::size_t kSize = Heap::kRegionSize;
+  constexpr std::uintptr_t kAttemptsMax = 1024;
+  for (std::uintptr_t attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    const std::size_t size = attempt == 0 ? 2 * kSize : kSize;
+    void* const hint = reinterpret_cast<void*>(attempt * kSize);
+    void* const mapped = mmap(hint, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (mapped == MAP_FAILED) continue;
+    const std::size_t skipped = -reinterpret_cast<std::uintptr_t>(mapped) % kSize;
+    if (skipped + kSize > size) {
+      munmap(mapped, size);
+      continue;
+    }
+    char* const region = static_cast<char*>(mapped) + skipped;
+    if (skipped != 0) munmap(mapped, skipped);
+    if (size != kSize) munmap(region + kSize, kSize - skipped);
+    return region;
+  }
+  fail("there is address space for a Lua state");
+}
 
 }  // namespace
 
-Heap::Heap() {
-  void* const reserved = mmap(nullptr, kReserved, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  ensure(reserved != MAP_FAILED, "there is address space for a Lua state");
-  reserved_ = static_cast<char*>(reserved);
-  const auto address = reinterpret_cast<std::uintptr_t>(reserved_);
-  base_ = reserved_ + ((address + kAlignment - 1) / kAlignment * kAlignment - address);
+Heap::Heap() : base_(reserve_region()) {
   // A large string would take a page fault for each 4 KiB. Small scripts stay below.
   constexpr std::size_t kSmall = std::size_t{4} << 20;
   madvise(base_ + kSmall, kRegionSize - kSmall, MADV_HUGEPAGE);
@@ -31,7 +46,7 @@ Heap::Heap() {
 }
 
 Heap::~Heap() {
-  munmap(reserved_, kReserved);
+  munmap(base_, kRegionSize);
 }
 
 // Fresh pages are zero, as the system gives them.
@@ -65,7 +80,7 @@ void* Heap::allocate(std::size_t size) {
     return block;
   }
   const std::size_t begin = header().top;
-  if (fit.size > kRegionSize - begin) return nullptr;
+  if (begin + fit.size > extent_max_) return nullptr;
   commit(begin + fit.size);
   header().top = begin + fit.size;
   return base_ + begin;
@@ -84,7 +99,7 @@ void* Heap::resize(void* block, std::size_t old_size, std::size_t size) {
     header().used -= old_size;
     return nullptr;
   }
-  if (size > old_size && (size >= kRegionSize || header().used - old_size + size > limit_)) return nullptr;
+  if (size > old_size && (size >= kBlockLimit || header().used - old_size + size > limit_)) return nullptr;
   void* to = block;
   if (old_size == 0 || class_of(old_size).index != class_of(size).index) {
     to = allocate(size);

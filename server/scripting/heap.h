@@ -18,7 +18,9 @@ namespace redraft::scripting {
 // thread-safe; pointers into it hold until `restore`.
 class Heap {
  public:
-  static constexpr std::size_t kRegionSize = std::size_t{1} << 30;
+  static constexpr std::size_t kRegionSize = std::size_t{1} << 32;
+  // A block is smaller than this, so that its size fits Lua's integers. By default, so is the whole heap.
+  static constexpr std::size_t kBlockLimit = std::size_t{1} << 30;
 
   Heap();
   ~Heap();
@@ -27,7 +29,11 @@ class Heap {
 
   // As lua_Alloc wants it: 0 frees, nullptr is refusal.
   [[nodiscard]] void* resize(void* block, std::size_t old_size, std::size_t size);
-  void set_limit(std::size_t bytes) { limit_ = bytes; }
+  // Limits the bytes of the blocks in use, and the extent of the heap, which includes the free blocks.
+  void set_limit(std::size_t bytes, std::size_t extent = kBlockLimit) {
+    limit_ = bytes;
+    extent_max_ = extent < kRegionSize ? extent : kRegionSize;
+  }
   [[nodiscard]] std::size_t used() const { return header().used; }
 
   // Everything allocated so far, and putting it back. `image` is of this heap: it holds addresses.
@@ -60,10 +66,10 @@ class Heap {
   void release(void* block, std::size_t size);
   void commit(std::size_t end);
 
-  char* reserved_ = nullptr;
   char* base_ = nullptr;
   std::size_t committed_ = 0;
-  std::size_t limit_ = kRegionSize;
+  std::size_t limit_ = kBlockLimit;
+  std::size_t extent_max_ = kBlockLimit;
 };
 
 }  // namespace redraft::scripting

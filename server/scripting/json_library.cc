@@ -33,7 +33,7 @@ class JsonEncoder {
   void encode(int depth) {
     Machine& machine = Machine::of(lua_);
     machine.charge(lua_, 2);
-    if (text_.size() > machine.memory_max()) luaL_error(lua_, "not enough memory");
+    if (text_.size() > machine.memory_max()) machine.refuse_size(lua_);
     switch (lua_type(lua_, -1)) {
       case LUA_TSTRING: {
         std::size_t size = 0;

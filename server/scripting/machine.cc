@@ -10,6 +10,7 @@
 #include "server/scripting/libraries.h"
 #include "server/scripting/portable.h"
 #include "server/scripting/replies.h"
+#include "server/scripting/string_hash.h"
 
 namespace redraft::scripting {
 
@@ -17,6 +18,8 @@ namespace {
 
 constexpr int kHookInterval = 256;
 constexpr std::uint64_t kBreathInterval = 10'000;
+constexpr std::uint64_t kWorkBetweenBreaths = 100'000;
+constexpr std::uint64_t kAllocationWork = 15;
 // Parsing a byte of source takes longer than touching it.
 constexpr std::uint64_t kLibraryMemoryMax = std::uint64_t{32} << 20;
 constexpr std::size_t kTouchedAtOnce = std::size_t{1} << 20;
@@ -168,6 +171,9 @@ void* Machine::allocate(void* machine, void* block, std::size_t old_size, std::s
   }
   if (size > old_size) {
     self.steps_ += size / 32;
+    self.work_ += kAllocationWork;
+    // Lua 5.1 cannot collect garbage inside an allocation, so the hook does that before the next instruction.
+    if (self.heap_.used() > self.collect_above_) lua_sethook(self.thread, &Machine::count_hook, LUA_MASKCOUNT, 1);
     if (self.steps_ >= self.breathe_at_) self.breathe();
   }
   if (block == nullptr && size > kTouchedAtOnce) touch_pages(to, size, [&] { self.breathe(); });
@@ -176,13 +182,45 @@ void* Machine::allocate(void* machine, void* block, std::size_t old_size, std::s
 
 void Machine::breathe() {
   breathe_at_ = steps_ + kBreathInterval;
-  if (steps_ > budget_.steps && ending_ == Ending::kNone) ending_ = Ending::kSteps;
+  work_ += take_formatting_work();
+  breathed_work_ = work_;
+  if ((steps_ > budget_.steps || steps_ + work_ > budget_.effort) && ending_ == Ending::kNone) ending_ = Ending::kSteps;
   if (outside_ != nullptr && !outside_->go_on() && ending_ == Ending::kNone) ending_ = Ending::kKilled;
 }
 
 void Machine::settle(lua_State* lua) {
   breathe();
   check_ended(lua);
+}
+
+void Machine::command_ran(lua_State* lua, const Outside::Called& called) {
+  if (called.budget == nullptr) return;
+  budget_ = *called.budget;
+  limit_heap();
+  work_ += called.work;
+  if (work_ > breathed_work_ + kWorkBetweenBreaths) settle(lua);
+}
+
+// With an exact budget, the heap has room for garbage, and is collected halfway between its live size and the limit.
+// The last term keeps a script near the limit from collecting all the time.
+void Machine::limit_heap() {
+  const std::size_t limit = budget_.memory_bytes;
+  heap_.set_limit(image_bytes_ + (budget_.exact ? 2 * limit : limit), budget_.heap_bytes);
+  if (budget_.exact) collect_above_ = image_bytes_ + std::max((live_bytes_ + limit) / 2, live_bytes_ + limit / 32);
+}
+
+void Machine::collect_garbage(lua_State* lua) {
+  work_ += heap_.used() / 16;
+  lua_gc(lua, LUA_GCCOLLECT, 0);
+  live_bytes_ = heap_.used() - std::min(heap_.used(), image_bytes_);
+  if (live_bytes_ > budget_.memory_bytes) end(Ending::kMemory);
+  limit_heap();
+}
+
+void Machine::refuse_size(lua_State* lua) {
+  if (budget_.exact) end(Ending::kMemory);
+  luaL_error(lua, "not enough memory");
+  fail("a Lua error does not return");
 }
 
 void Machine::hold_bytes(lua_State* lua, std::size_t bytes) {
@@ -197,9 +235,9 @@ void Machine::check_ended(lua_State* lua) {
     case Ending::kNone:
       return;
     case Ending::kSteps:
-      raise_error(lua, "Script ended: its budget of steps is used up (script-steps-max)");
+      raise_error(lua, kOutOfSteps);
     case Ending::kMemory:
-      raise_error(lua, "Script ended: its budget of memory is used up (script-memory-max)");
+      raise_error(lua, kOutOfMemory);
     case Ending::kKilled:
       // Redis names SCRIPT KILL even for a function. A library written for Valkey gets Valkey's text.
       lua_getfield(lua, LUA_REGISTRYINDEX, kValkeyLibraryKey);
@@ -213,6 +251,8 @@ void Machine::check_ended(lua_State* lua) {
 void Machine::count_hook(lua_State* lua, lua_Debug* /*where*/) {
   Machine& machine = of(lua);
   if (machine.heap_.used() > kSmallHeap) machine.serve_peers_();
+  if (lua_gethookcount(lua) != kHookInterval) lua_sethook(lua, &Machine::count_hook, LUA_MASKCOUNT, kHookInterval);
+  if (machine.heap_.used() > machine.collect_above_ && !machine.ended()) machine.collect_garbage(lua);
   machine.charge(lua, kHookInterval);
   machine.check_ended(lua);
 }
@@ -247,8 +287,13 @@ int Machine::handle_error(lua_State* lua) {
 void Machine::begin(const Image& image, const Budget& budget, Outside* outside, std::uint64_t seed) {
   ensure(outside_ == nullptr, "a script runs no other script");
   heap_.restore(image);
-  heap_.set_limit(heap_.used() + budget.memory_bytes);
   budget_ = budget;
+  hash_whole_strings(budget.exact);
+  image_bytes_ = heap_.used();
+  take_formatting_work();
+  live_bytes_ = work_ = breathed_work_ = 0;
+  limit_heap();
+  thread = lua_;
   outside_ = outside;
   random_ = LuaRandom(seed);
   ending_ = Ending::kNone;
@@ -261,7 +306,8 @@ void Machine::begin(const Image& image, const Budget& budget, Outside* outside, 
 void Machine::end_run() {
   outside_ = nullptr;
   registered_ = nullptr;
-  heap_.set_limit(Heap::kRegionSize);
+  collect_above_ = Heap::kRegionSize;
+  hash_whole_strings(false);
   heap_.trim();
   constexpr std::size_t kKept = std::size_t{64} << 10;
   if (reply_buffer.capacity() > kKept) std::string().swap(reply_buffer);
@@ -401,7 +447,7 @@ int Machine::call_main(lua_State* lua) {
 // For an error outside the script's own call: the arguments or the reply did not fit into the budget, or a metamethod
 // of the script's error object failed. The memory limit is lifted so that the error can be read.
 void Machine::answer_late_failure(std::string_view name, resp::Writer& reply) {
-  heap_.set_limit(Heap::kRegionSize);
+  heap_.set_limit(Heap::kRegionSize, budget_.heap_bytes);
   const auto give_up = [&] {
     reply.error(std::string("ERR Error running script ").append(name).append(", its error object cannot be read"));
   };
@@ -421,11 +467,20 @@ Ending Machine::run(const Image& image, const Invocation& invocation, Outside& o
   const PortableNumbers portable(invocation.numbers);
   Run run{this, &invocation, &outside, function, &reply};
   const auto start = reply.defer();
+  const std::size_t reply_begin = reply.out().size();
   if (call_protected(&Machine::call_main, &run) != 0) {
     reply.rollback(start);
     answer_late_failure(invocation.name, reply);
   }
   if (ending_ == Ending::kStopped) reply.rollback(start);
+  if (budget_.exact && (ending_ == Ending::kSteps || ending_ == Ending::kMemory)) {
+    // The error must name the setting, although Lua reports a failed allocation in its own words.
+    const std::string error = "ERR " + std::string(ending_ == Ending::kSteps ? kOutOfSteps : kOutOfMemory);
+    if (!std::string_view(reply.out()).substr(reply_begin).starts_with('-' + error)) {
+      reply.rollback(start);
+      reply.error(error + " script: " + std::string(invocation.name));
+    }
+  }
   const Ending ending = ending_;
   invocation_ = nullptr;
   end_run();

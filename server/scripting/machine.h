@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -28,7 +29,17 @@ struct Budget {
   // Also count memory that the libraries hold outside the Lua heap, and loops that call only C functions. False for
   // entries before feature level 3, whose results must not change.
   bool strict = true;
+
+  // The following fields are for calls from feature level 6 on. With `exact`, garbage does not count toward
+  // `memory_bytes`, and the Ending tells on every node alike whether a limit was reached.
+  bool exact = false;
+  std::uint64_t heap_bytes = Heap::kBlockLimit;    // the extent of the heap, with garbage and free blocks
+  std::uint64_t buffer_bytes = Heap::kRegionSize;  // a further limit for a reply or a text that a library builds
+  std::uint64_t effort = ~std::uint64_t{0};        // the steps plus the work that they leave out (Machine::add_work)
 };
+
+inline constexpr std::string_view kOutOfSteps = "Script ended: its budget of steps is used up (script-steps-max)";
+inline constexpr std::string_view kOutOfMemory = "Script ended: its budget of memory is used up (script-memory-max)";
 
 // What a script reaches outside its machine. Nothing here may call the machine.
 class Outside {
@@ -39,6 +50,8 @@ class Outside {
   struct Called {
     enum class Kind : std::uint8_t { kReplied, kRefused, kStop } kind = Kind::kReplied;
     std::string_view error = {};  // kRefused: without code "ERR" is meant, "-CODE text" names another
+    std::uint64_t work = 0;       // of the command, in steps
+    const Budget* budget = nullptr;  // if not null, the script's budget from now on
   };
   virtual Called call(std::span<const std::string_view> arguments, resp::Writer& reply) = 0;
   // redis.acl_check_cmd: whether the user may; false in `known` when there is no such command.
@@ -122,6 +135,13 @@ class Machine {
     if (steps_ >= breathe_at_) settle(lua);
   }
   void charge_bytes(lua_State* lua, std::size_t bytes) { charge(lua, bytes / 16); }
+  // Counts work that `script-steps-max` has never counted, in steps of about 10 ns. Only Budget::effort limits it.
+  void add_work(std::uint64_t steps) { work_ += steps; }
+  // Accounts for a command that has run. Does not return if that ends the script.
+  void command_ran(lua_State* lua, const Outside::Called& called);
+  // Raises the error for a text that would exceed `memory_max`.
+  [[noreturn]] void refuse_size(lua_State* lua);
+  [[nodiscard]] bool exact() const { return budget_.exact; }
   // Counts memory outside the Lua heap that stays allocated while Lua code runs. Ends the script when the sum exceeds a
   // strict budget, and does not return then; the bytes are counted in any case.
   void hold_bytes(lua_State* lua, std::size_t bytes);
@@ -137,7 +157,8 @@ class Machine {
   [[nodiscard]] LuaRandom& random() { return random_; }
   [[nodiscard]] std::size_t heap_used() const { return heap_.used(); }
   [[nodiscard]] bool shortest_numbers() const { return invocation_ == nullptr || invocation_->shortest_numbers; }
-  [[nodiscard]] std::size_t memory_max() const { return budget_.memory_bytes; }
+  [[nodiscard]] std::size_t memory_max() const { return std::min(budget_.memory_bytes, budget_.buffer_bytes); }
+  lua_State* thread = nullptr;                                       // the coroutine that is running
   resp::Writer::Protocol protocol = resp::Writer::Protocol::kResp2;  // redis.setresp
   // Of redis.call, kept over calls so that they allocate nothing.
   std::string reply_buffer;
@@ -158,6 +179,8 @@ class Machine {
   }
   void begin(const Image& image, const Budget& budget, Outside* outside, std::uint64_t seed);
   void end_run();
+  void limit_heap();
+  void collect_garbage(lua_State* lua);
   [[nodiscard]] int call_protected(int (*function)(lua_State*), void* argument);
   void settle(lua_State* lua);
   void breathe();
@@ -176,6 +199,11 @@ class Machine {
   std::uint64_t steps_ = 0;
   std::uint64_t breathe_at_ = 0;  // when `settle` has something to do
   std::size_t held_bytes_ = 0;
+  std::uint64_t work_ = 0;
+  std::uint64_t breathed_work_ = 0;  // `work_` when `breathe` last ran
+  std::size_t image_bytes_ = 0;      // the heap's use before the script began
+  std::size_t live_bytes_ = 0;       // what the script had beyond that after the last `collect_garbage`
+  std::size_t collect_above_ = Heap::kRegionSize;
   std::vector<FunctionInfo>* registered_ = nullptr;
   // What a protected call is about.
   std::string_view code_;

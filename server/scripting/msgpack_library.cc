@@ -28,7 +28,7 @@ class Packer {
   void pack(int depth) {
     Machine& machine = Machine::of(lua_);
     machine.charge(lua_, 2);
-    if (bytes_.size() > machine.memory_max()) luaL_error(lua_, "not enough memory");
+    if (bytes_.size() > machine.memory_max()) machine.refuse_size(lua_);
     luaL_checkstack(lua_, 3, "in function mp_encode_lua_type");
     int type = lua_type(lua_, -1);
     if (type == LUA_TTABLE && depth == kDepthMax) type = LUA_TNIL;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <charconv>
 #include <cmath>
 #include <cstdarg>
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <limits>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include <lua5.1/lua.hpp>
 
@@ -17,6 +19,17 @@
 
 namespace redraft::scripting {
 namespace {
+
+thread_local std::uint64_t formatting_work = 0;
+
+int format_lua_number(char* into, std::size_t size, double number) {
+  const bool is_plain_integer = number >= 1 && number < 1e14 && number == std::floor(number);
+  formatting_work += is_plain_integer ? 10 : 80;
+  if (!is_plain_integer) return std::snprintf(into, size, LUA_NUMBER_FMT, portable_nan(number));
+  char* const end = std::to_chars(into, into + size - 1, static_cast<std::int64_t>(number)).ptr;
+  *end = '\0';
+  return static_cast<int>(end - into);
+}
 
 constexpr double kTwoToThe63 = 0x1p63;
 // A NaN with this payload bit was parsed from text, so its sign is the same on every processor.
@@ -78,6 +91,10 @@ bool replace_argument(lua_State* lua, int index, std::string_view specification)
 
 }  // namespace
 
+std::uint64_t take_formatting_work() {
+  return std::exchange(formatting_work, 0);
+}
+
 double portable_nan(double number) {
   if (!std::isnan(number) || !PortableNumbers::enabled()) return number;
   constexpr std::uint64_t kDefaultNan = std::uint64_t{0xfff8} << 48;
@@ -136,10 +153,9 @@ int __wrap___sprintf_chk(char* into, int /*flag*/, std::size_t size, const char*
   std::va_list arguments;
   va_start(arguments, format);
   size = std::min<std::size_t>(size, std::numeric_limits<int>::max());
-  const int length =
-      std::string_view(format) == LUA_NUMBER_FMT
-          ? std::snprintf(into, size, LUA_NUMBER_FMT, redraft::scripting::portable_nan(va_arg(arguments, double)))
-          : std::vsnprintf(into, size, format, arguments);
+  const int length = std::string_view(format) == LUA_NUMBER_FMT
+                         ? redraft::scripting::format_lua_number(into, size, va_arg(arguments, double))
+                         : std::vsnprintf(into, size, format, arguments);
   va_end(arguments);
   return length;
 }

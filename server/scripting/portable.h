@@ -38,6 +38,9 @@ class PortableNumbers {
 // Returns `number`, but for a computed NaN the one that x86-64 gives for 0/0. Call it wherever a NaN's sign would show.
 [[nodiscard]] double portable_nan(double number);
 
+// Returns the work, in steps, of the numbers that Lua has converted to text on this thread since the last call.
+std::uint64_t take_formatting_work();
+
 // Adds the transcendental functions to the table on top of the stack.
 void add_rounded_functions(lua_State* lua);
 [[nodiscard]] double rounded_power(double base, double exponent);

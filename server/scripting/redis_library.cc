@@ -107,6 +107,7 @@ bool run_command(lua_State* lua, Machine& machine) {
     machine.end(Ending::kStopped);
     machine.check_ended(lua);
   }
+  machine.command_ran(lua, called);
   lua_settop(lua, 0);
   if (called.kind == Outside::Called::Kind::kRefused) {
     push_error(lua, called.error);

@@ -22,7 +22,10 @@ class ReplyPusher {
   ReplyPusher(lua_State* lua, std::string_view reply) : lua_(lua), rest_(reply) {}
 
   void push() {
-    Machine::of(lua_).charge(lua_, 1);
+    constexpr std::uint64_t kElementWork = 15;
+    Machine& machine = Machine::of(lua_);
+    machine.add_work(kElementWork);
+    machine.charge(lua_, 1);
     luaL_checkstack(lua_, 6, "too deep a reply");
     const std::string_view line = take_line();
     const std::string_view text = line.substr(1);
@@ -208,17 +211,21 @@ class ReplyWriter {
   void bound() {
     Machine& machine = Machine::of(lua_);
     machine.charge(lua_, 2);
-    if (reply_.out().size() - start_ > machine.memory_max()) machine.end(Ending::kMemory);
+    nominal_bytes_ +=
+        lua_type(lua_, -1) == LUA_TNUMBER ? 3 + resp::int64_text_size(truncated(lua_tonumber(lua_, -1))) : 4;
+    if ((machine.exact() ? nominal_bytes_ : reply_.out().size() - start_) > machine.memory_max())
+      machine.end(Ending::kMemory);
     machine.check_ended(lua_);
   }
 
   std::string_view text() {
     std::size_t size = 0;
     const char* const bytes = lua_tolstring(lua_, -1, &size);
+    nominal_bytes_ += size;
     return {bytes, size};
   }
   // C strings end at a NUL, as Redis reads these.
-  std::string_view c_text() { return lua_tostring(lua_, -1); }
+  std::string_view c_text() { return text().data(); }
 
   void write_boolean(bool value) {
     if (!resp2_) return reply_.boolean(value);
@@ -336,6 +343,7 @@ class ReplyWriter {
   lua_State* lua_;
   resp::Writer& reply_;
   std::size_t start_;
+  std::size_t nominal_bytes_ = 0;  // about the size so far, but independent of the protocol, which only one node knows
   bool resp2_;
 };
 

@@ -235,7 +235,7 @@ int string_rep(lua_State* lua) {
     lua_pushliteral(lua, "");
     return 1;
   }
-  if (text.size() > machine.memory_max() / static_cast<std::size_t>(count)) return luaL_error(lua, "not enough memory");
+  if (text.size() > machine.memory_max() / static_cast<std::size_t>(count)) machine.refuse_size(lua);
   machine.charge_bytes(lua, text.size() * static_cast<std::size_t>(count));
   std::string whole;
   whole.reserve(text.size() * static_cast<std::size_t>(count));

@@ -201,7 +201,7 @@ int struct_pack(lua_State* lua) {
         if (size == 0) size = length;
         luaL_argcheck(lua, length >= size, argument, "string too short");
         machine.charge_bytes(lua, size);
-        if (packed.size() + size > machine.memory_max()) return luaL_error(lua, "not enough memory");
+        if (packed.size() + size > machine.memory_max()) machine.refuse_size(lua);
         packed.append(bytes, size);
         if (option == 's') packed.push_back('\0');
         break;

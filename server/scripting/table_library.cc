@@ -76,7 +76,7 @@ int table_concat(lua_State* lua) {
     if (i != last) joined.append(separator, separator_size);
     lua_pop(lua, 1);
     machine.charge(lua, 1 + (size + separator_size) / 16);
-    if (joined.size() > machine.memory_max()) return luaL_error(lua, "not enough memory");
+    if (joined.size() > machine.memory_max()) machine.refuse_size(lua);
   }
   lua_pushlstring(lua, joined.data(), joined.size());
   return 1;
