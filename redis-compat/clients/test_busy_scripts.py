@@ -146,7 +146,7 @@ class BusyScripts(unittest.TestCase):
         other = self.start("EVAL", "redis.call('set','k',1) while true do end", "0")
         self.assertTrue(other.call("SCRIPT", "KILL").value.startswith(b"UNKILLABLE Sorry the script already"))
         self.assertIn(b"its budget of steps is used up", self.connection.read().value)
-        self.assertEqual(other.ask("GET", "k"), b"1")
+        self.assertIsNone(other.ask("GET", "k"))
         self.cluster.wait_equal()
 
     def test_five_seconds_of_a_logged_script_cost_no_leadership(self):

@@ -31,7 +31,7 @@ class ScriptSafety(unittest.TestCase):
             cluster.start()
             self.assertEqual(cluster.wait_equal(), digest)
             with cluster.connect() as connection:
-                self.assertEqual(int(connection.ask("GET", "runs")), len(CRASHES))
+                self.assertEqual(int(connection.ask("GET", "runs")), len(CRASHES) - 1)  # the last one is undone
 
     def test_deep_scripts_with_a_small_stack_limit(self):
         cluster = Cluster(1)

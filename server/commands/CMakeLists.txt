@@ -28,7 +28,7 @@ add_library(commands
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc
   rdb/compact_hash.cc debug_protocol.cc shards/value_parts.cc
-  shards/excerpt.cc shards/key_uses.cc shards/stream_parts.cc)
+  shards/excerpt.cc shards/key_uses.cc shards/stream_parts.cc script_inputs.cc script_meter.cc)
 target_link_libraries(commands PUBLIC store scripting resp PRIVATE ${ISAL_LIBRARY})
 set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 40)  # families have names in common
 

@@ -104,7 +104,7 @@ void for_each_piece(Context& context, StringText& text, std::uint64_t first, std
     const std::string_view bytes = text.piece(at).substr(0, end - at);
     if (!visit(at, bytes)) return;
     at += bytes.size();
-    breaths.step();
+    breaths.count(kScanWork, bytes.size());
   }
 }
 

@@ -100,7 +100,7 @@ class Combination {
 
  private:
   void read(std::size_t source, std::size_t offset, std::size_t count, std::string& to) {
-    breaths_.step(count);
+    breaths_.count(count / 8, count);
     StringText text;
     std::ignore = text.find(context_, sources_[source]);
     read_padded(text, offset, count, to);

@@ -34,6 +34,7 @@ enum class CommandId : std::uint16_t {
 
   kSearchChange = 25,  // an FT.* write that a follower has forwarded (state/search_changes.h)
   kProxySession = 26,  // adds replies to a proxy's session, or ends it (state/session_marks.h)
+  kScriptInputs = 27,  // what later scripts learn from outside the keyspace (script_inputs.h)
 
   kAcl = 100,
   kAclDeluser = 102,
@@ -58,6 +59,7 @@ enum class CommandId : std::uint16_t {
   kClusterAddslots = 152,
   kClusterAddslotsrange = 153,
   kClusterForget = 161,
+  kClusterKeyslot = 165,
   kClusterReplicate = 172,
   kClusterReset = 173,
   kClusterSetConfigEpoch = 175,
@@ -110,6 +112,11 @@ enum class CommandId : std::uint16_t {
   kPsubscribe = 326,
   kPttl = 328,
   kPublish = 329,
+  kPubsubChannels = 331,
+  kPubsubNumpat = 333,
+  kPubsubNumsub = 334,
+  kPubsubShardchannels = 335,
+  kPubsubShardnumsub = 336,
   kPunsubscribe = 337,
   kQuit = 338,
   kReplconf = 344,
@@ -123,6 +130,7 @@ enum class CommandId : std::uint16_t {
   kSet = 368,
   kShutdown = 373,
   kSlaveof = 378,
+  kSlowlog = 379,
   kSpublish = 390,
   kSsubscribe = 394,
   kSubscribe = 396,

@@ -96,6 +96,11 @@ class Surroundings {
   // `refusal` had an answer for what a script called: a line for ACL LOG.
   virtual void refused(std::uint32_t /*db*/, const Command& /*command*/,
                        std::span<const std::string_view> /*arguments*/) {}
+  // Runs a command that describes this node, for a script that runs as a read. Returns false if it cannot.
+  [[nodiscard]] virtual bool describe_node(const Command& /*command*/, std::span<const std::string_view> /*arguments*/,
+                                           resp::Writer& /*reply*/) {
+    return false;
+  }
   // What this node has for running scripts; nullptr where nobody runs any.
   virtual ScriptHost* script_host() { return nullptr; }
   // Who has to know what applied commands do; nullptr: nobody.
@@ -103,13 +108,27 @@ class Surroundings {
   // Returns this node's search indexes, or nullptr if it keeps none.
   virtual search::Indexes* indexes() { return nullptr; }
 
-  // In a shard, these two surround each command of a script or transaction. If `enter_command` returns false, the whole
-  // request is going to be refused, and the command must not run.
+  // These two surround each command of a script in a shard, and of a transaction that can be undone. If `enter_command`
+  // returns false, the whole request is going to be refused, and the command must not run.
   [[nodiscard]] virtual bool enter_command(Context& /*context*/) { return true; }
   virtual void leave_command(Context& /*context*/) {}
   // A script has called a command that this shard cannot run, for example on a key of another shard.
   virtual void script_out_of_reach(std::string_view /*why*/) {}
+  // Has the request undone when it ends. `error` is the client's reply then, with its '-' and without a line ending.
+  virtual void abort_request(std::string_view /*error*/) {}
+  // Estimates the memory of the events and messages that wait for the end of the request, alike on every node.
+  [[nodiscard]] virtual std::uint64_t withheld_bytes() const { return 0; }
+  // A script has got this reply from its store::ScriptInputs. If the request was rehearsed, the function replaces the
+  // reply with the one of the rehearsal.
+  virtual void repeat_input(std::string& /*reply*/) {}
 };
+
+// Context::work for one element, by what a command does with it.
+inline constexpr std::uint64_t kScanWork = 2;
+inline constexpr std::uint64_t kLookupWork = 15;
+inline constexpr std::uint64_t kStoreWork = 40;
+inline constexpr std::uint64_t kSortWork = 60;
+inline constexpr std::uint64_t kBytesPerWork = 32;
 
 struct ReadWait;
 struct Migration;
@@ -156,6 +175,9 @@ class Context {
   // node's own timer uses `block_timeout_ms` (0: for ever).
   bool blocked = false;
   std::uint64_t block_timeout_ms = 0;
+  // The work of the command that neither its arguments nor its reply show, in steps of about 10 ns. It decides when a
+  // script ends, so it must be the same on every node, and a change needs a new feature level.
+  std::uint64_t work = 0;
 
   [[nodiscard]] bool has(Feature feature) const { return redraft::has(feature, level); }
   [[nodiscard]] std::size_t argument_count() const { return arguments.size(); }

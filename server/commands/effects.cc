@@ -31,9 +31,17 @@ std::string_view pop_of(std::string_view name, std::string_view side) {
 void Effects::begin(store::Store& store) {
   store_ = &store;
   store.observe_effects(this);
+  roll_back({});
+}
+
+void Effects::roll_back(const Mark& to) {
   touched_.clear();
-  commands_.clear();
-  count_ = expiry_count_ = 0;
+  values_to_send_.clear();
+  handler_effects_.clear();
+  commands_.resize(to.bytes);
+  commands_.shrink_to_fit();
+  count_ = to.count;
+  expiry_count_ = to.expiry_count;
   flushed_ = false;
   db_.reset();
 }
@@ -45,6 +53,12 @@ void Effects::end() {
 
 void Effects::ran(Context& context, std::size_t reply_begin) {
   if (!watching()) return;  // the command has stopped the replication stream by calling `end`
+  // An endless script must not fill this node's memory with its effects. The replicas resynchronize instead.
+  constexpr std::size_t kScriptEffectsMax = std::size_t{1} << 30;
+  if (context.from_script && commands_.size() > kScriptEffectsMax) {
+    roll_back({});
+    return end();
+  }
   const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
   // An XREADGROUP that blocks has already created its consumer.
   if (context.blocked && context.command->id == CommandId::kXreadgroup) put_read(context, {});

@@ -59,6 +59,14 @@ class Effects final : public store::Observer {
   // Sends the collected commands. Called when a logged command has finished, including the commands that it called and
   // the blocked clients that it served.
   void flush();
+  // `roll_back` drops what was collected since `mark`, for a request that is undone. No `flush` may lie between them.
+  struct Mark {
+    std::size_t bytes = 0;
+    std::size_t count = 0;
+    std::size_t expiry_count = 0;
+  };
+  [[nodiscard]] Mark mark() const { return {commands_.size(), count_, expiry_count_}; }
+  void roll_back(const Mark& to);
 
   // store::Observer
   void key_changed(std::uint32_t db, std::string_view name) override { touched_.emplace(db, name); }

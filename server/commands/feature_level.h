@@ -132,6 +132,9 @@ enum class Feature : std::uint8_t {
   kTokenOffset = 5,           // A group that replaces another adds an offset to its fencing tokens.
 
   // This level is not released, so changes to stored results belong here.
+  kAtomicScripts = 6,  // A script or transaction that the server ends is undone. Its limits follow the data and the
+                       // machines (script_meter.h).
+  kScriptInputs = 6,   // Scripts get true results from TIME, PUBLISH, PUBSUB and WAIT (store/script_inputs.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

@@ -282,7 +282,7 @@ std::vector<FoundPlace> search(Context& context, const store::SortedSet& set, co
   for (const GeoCell& cell : query.shape.cells(context.level)) {
     const Ranks ranks = ScoreRange::up_to(cell.first_score(), cell.behind_score()).of(set);
     set.visit(ranks.first, ranks.count, false, [&](std::string_view member, double score) {
-      breaths.step(query.shape.vertices.size() * kBytesPerVertex);
+      breaths.count(2 * kStoreWork, query.shape.vertices.size() * kBytesPerVertex);
       const Position position = GeoCell::of_score(score).centre();
       const std::optional<double> distance = query.shape.distance_inside(position);
       if (distance) found.push_back({std::string(member), position, *distance, score});

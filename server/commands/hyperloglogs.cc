@@ -41,6 +41,7 @@ Found find_hyperloglog(Context& context, std::string_view key) {
       return found;
     }
     found.bytes = text.view();
+    context.work += found.bytes.size() / 16;
   }
   found.usable = true;
   return found;
@@ -76,6 +77,7 @@ void count_one(Context& context, std::string_view key) {
     return context.reply.integer(static_cast<std::int64_t>(*cached));
   }
   HyperLogLog hll(std::move(found.bytes));
+  context.work += hll.bytes().size() / 2;
   const std::optional<std::uint64_t> count = hll.count();
   if (!count) return context.reply.error(kCorrupt);
   if (context.applying) {
@@ -91,7 +93,7 @@ bool merge_keys(Context& context, std::span<const std::string_view> keys, HyperL
                 bool& any_dense) {
   Breaths breaths(context);
   for (const std::string_view key : keys) {
-    breaths.step();
+    breaths.count(registers.size());
     Found found = find_hyperloglog(context, key);
     if (!found.usable) return false;
     if (!found.present) continue;
@@ -213,7 +215,7 @@ void pfselftest(Context& context) {
   for (std::uint64_t i = 1; same && i <= kElements; ++i) {
     const std::string element = std::to_string(i * 0x9e3779b97f4a7c15u);
     same = sparse.add(element, kSparseBytes) == dense.add(element, kSparseBytes);
-    breaths.step();
+    breaths.count(kLookupWork);
     if (i != checkpoint) continue;
     checkpoint *= 10;
     const std::uint64_t counted = dense.count().value_or(0);

@@ -159,6 +159,7 @@ void randomkey(Context& context) {
     if (key == nullptr) scan_keys(context, 0, 1, take);
   } else {
     key = context.store.random_key(context.db, random);
+    context.work += store::kSlotCount / (1 + context.store.counts(context.db).keys);
   }
   key == nullptr ? context.reply.null() : context.reply.bulk(key->name());
 }
@@ -179,6 +180,7 @@ void keys(Context& context) {
     scan_keys(context, 0, ~std::size_t{0}, add);
   } else {
     context.store.for_each_key(context.db, context.breather, add);
+    context.work += store::kSlotCount + kLookupWork * context.store.counts(context.db).keys;
   }
   context.reply.end_array(whole, count);
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "server/commands/arguments.h"
+#include "server/commands/memory/nominal_size.h"
+#include "server/store/scan_cursor.h"
 
 namespace redraft::commands {
 
@@ -43,8 +45,17 @@ std::string_view type_name(Context& context, std::string_view key) {
 std::uint64_t scan_keys(Context& context, std::uint64_t cursor, std::size_t count,
                         const std::function<void(const store::Key&)>& visit,
                         const std::function<bool(std::string_view)>& selects) {
-  if (!reply_must_be_deterministic(context)) return context.store.scan(context.db, cursor, count, visit, selects);
-  return context.store.scan_sorted(context.db, cursor, count, context.breather, visit);
+  if (!context.from_script) return context.store.scan(context.db, cursor, count, visit, selects);
+  const auto counted = [&](const store::Key& key) {
+    context.work += kLookupWork;
+    visit(key);
+  };
+  const std::uint64_t next = reply_must_be_deterministic(context)
+                                 ? context.store.scan_sorted(context.db, cursor, count, context.breather, counted)
+                                 : context.store.scan(context.db, cursor, count, counted, selects);
+  const std::uint32_t end = next == 0 ? store::kSlotCount : store::ScanCursor::from(next).slot;
+  context.work += end - std::min(end, store::ScanCursor::from(cursor).slot);
+  return next;
 }
 
 bool remove_key(Context& context, std::string_view key) {
@@ -67,6 +78,12 @@ void move_value(Context& context, const Place& from, const Place& to) {
 
 void copy_value(Context& context, const Place& from, const Place& to) {
   context.store.copy(from.db, from.key, to.db, to.key, context.breather);
+  if (context.from_script && context.has(Feature::kAtomicScripts)) {
+    const store::Key& copy = *context.store.peek(to.db, to.key);
+    const store::Type type = copy.type();
+    const bool has_table = type == store::Type::kHash || type == store::Type::kSet || type == store::Type::kSortedSet;
+    context.work += nominal_size(context, copy) / kBytesPerWork + (has_table ? kStoreWork * copy.size() : 0);
+  }
   made(context, to, true);
   context.store.touch(to.db, to.key);
 }
@@ -131,8 +148,14 @@ void pop_element(store::List& list, End end) {
   end == End::kHead ? list.pop_front() : list.pop_back();
 }
 
+void count_seek(Context& context, const store::List& list, std::size_t index) {
+  constexpr std::size_t kElementsPerWork = 256;
+  context.work += std::min(index, list.size() - index) / kElementsPerWork;
+}
+
 void answer_range(Context& context, const store::List& list, std::size_t first, std::size_t count) {
   if (count == 0) return;
+  count_seek(context, list, first);
   Breaths breaths(context);
   list.for_each(first, count, [&](std::string_view element) {
     context.reply.bulk(element);
@@ -164,7 +187,7 @@ std::optional<std::size_t> find_element(Context& context, const store::List& lis
   std::optional<std::size_t> found;
   Breaths breaths(context);
   scan_elements(list, false, [&](std::size_t at, std::string_view candidate) {
-    breaths.step();
+    breaths.count(kScanWork);
     if (candidate == element) found = at;
     return !found;
   });
@@ -178,7 +201,7 @@ std::uint64_t remove_elements(Context& context, store::List& list, std::string_v
   std::vector<std::size_t> found;
   Breaths breaths(context);
   scan_elements(list, limit < 0, [&](std::size_t at, std::string_view candidate) {
-    breaths.step();
+    breaths.count(kScanWork);
     if (candidate == element) found.push_back(at);
     return wanted == 0 || found.size() < wanted;
   });
@@ -200,7 +223,7 @@ void store_list(Context& context, std::string_view key, const std::vector<std::s
   Breaths breaths(context);
   for (const std::string& element : elements) {
     list.push_back(element);
-    breaths.step(element.size());
+    breaths.count(kScanWork, element.size());
   }
   made(context, {context.db, key}, is_new);
 }
@@ -212,7 +235,7 @@ void store_set(Context& context, std::string_view key, const std::vector<std::st
   Breaths breaths(context);
   for (const std::string& member : members) {
     set.add(member);
-    breaths.step(member.size());
+    breaths.count(kStoreWork, member.size());
   }
   made(context, {context.db, key}, is_new);
 }

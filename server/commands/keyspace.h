@@ -22,16 +22,21 @@ namespace redraft::commands {
 // A long loop takes one step per element; after 256 of them, or a megabyte, peers and timers are served.
 class Breaths {
  public:
-  explicit Breaths(Context& context) : breather_(context.breather) {}
+  explicit Breaths(Context& context) : context_(context) {}
   void step(std::size_t bytes = 0) {
     work_ += 1 + bytes / 4096;
     if (work_ < 256) return;
     work_ = 0;
-    breather_.breathe();
+    context_.breather.breathe();
+  }
+  // Like `step`, and adds to Context::work.
+  void count(std::uint64_t work, std::size_t bytes = 0) {
+    context_.work += work + bytes / kBytesPerWork;
+    step(bytes);
   }
 
  private:
-  store::Breather& breather_;
+  Context& context_;
   std::size_t work_ = 0;
 };
 
@@ -143,6 +148,8 @@ void pop_element(store::List& list, End end);
 [[nodiscard]] inline std::string_view element_at_end(const store::List& list, End end) {
   return end == End::kHead ? list.front() : list.back();
 }
+// Adds to Context::work what it takes to find the element at `index`.
+void count_seek(Context& context, const store::List& list, std::size_t index);
 void answer_range(Context& context, const store::List& list, std::size_t first, std::size_t count);
 // Pops up to `count` (> 0) elements and answers them as an array, in the order of popping; then as `popped`.
 void pop_and_answer(Context& context, std::string_view key, store::List& list, End end, std::int64_t count);

@@ -85,6 +85,7 @@ void lcs(Context& context) {
     return context.reply.error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
   }
   if (!WorkingMemory(context).add(LongestCommonSubsequence::table_bytes(a.view(), b.view()))) return;
+  context.work += a.view().size() * b.view().size() / 2;
   const LongestCommonSubsequence common(a.view(), b.view(), context.breather);
   if (options->indexes) return answer_indexes(context, common, *options);
   options->length_only ? context.reply.integer(common.length()) : context.reply.bulk(common.text());

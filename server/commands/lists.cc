@@ -141,6 +141,7 @@ void lset(Context& context) {
   if (!index) return;
   const std::optional<std::size_t> at = position(*index, list->size());
   if (!at) return context.reply.error(kIndexOutOfRange);
+  count_seek(context, *list, *at);
   list->set(*at, context.argument(3));
   context.reply.ok();
   changed(context, key);
@@ -254,7 +255,7 @@ void lpos(Context& context) {
     std::uint64_t compared = 0;
     Breaths breaths(context);
     scan_elements(*list, options->rank < 0, [&](std::size_t at, std::string_view element) {
-      breaths.step();
+      breaths.count(kScanWork);
       if (element == context.argument(2)) {
         if (to_skip > 0) {
           --to_skip;

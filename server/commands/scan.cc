@@ -95,6 +95,7 @@ void scan_container(Context& context, Visit visit) {
   if (container == nullptr) return page.answer(0);
   const std::optional<ScanOptions> options = parse_scan_options(context, 3, false);
   if (!options) return;
+  context.work += kScanWork * std::min(options->count, container->size());
   page.answer(*cursor < kCursorEnd ? container->scan(*cursor, options->count, visit(page, *options)) : 0);
 }
 

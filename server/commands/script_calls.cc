@@ -10,6 +10,8 @@
 #include "server/commands/debug_protocol.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/memory/charged_execution.h"
+#include "server/commands/memory/transient_memory.h"
+#include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
@@ -21,13 +23,15 @@ namespace {
 using Called = scripting::Outside::Called;
 
 constexpr std::string_view kNotFromScript = "This Redis command is not allowed from script";
+constexpr std::uint64_t kNodeCommandWork = 30'000;  // as much as INFO or COMMAND LIST takes
 
 Called refuse(std::string_view error) {
   return {Called::Kind::kRefused, error};
 }
 
-// WAIT and WAITAOF in a script. They cannot block, and the real counts differ between nodes, so they report 0.
-void answer_wait_in_script(bool aof, std::span<const std::string_view> arguments, resp::Writer& reply) {
+// WAIT and WAITAOF in a script. They cannot block, and report the copies that every committed write has.
+void answer_wait_in_script(Context& context, bool aof, std::span<const std::string_view> arguments,
+                           resp::Writer& reply) {
   const std::optional<std::int64_t> first = resp::parse_int64(arguments[1]);
   if (!first) return reply.error(kNotAnInteger);
   if (aof && *first != 0 && *first != 1) return reply.error("ERR value is out of range, value must between 0 and 1");
@@ -37,11 +41,25 @@ void answer_wait_in_script(bool aof, std::span<const std::string_view> arguments
   const std::optional<std::int64_t> timeout = resp::parse_int64(arguments.back());
   if (!timeout) return reply.error("ERR timeout is not an integer or out of range");
   if (*timeout < 0) return reply.error("ERR timeout is negative");
+  const bool is_known = context.has(Feature::kScriptInputs);
   if (aof) {
     reply.array(2);
-    reply.integer(0);
+    reply.integer(is_known ? 1 : 0);
   }
-  reply.integer(0);
+  reply.integer(is_known ? static_cast<std::int64_t>(context.store.script_inputs().quorum_replicas) : 0);
+}
+
+// A script that runs as a read may run again, so it can call only those of the node's commands that change nothing.
+bool only_describes_node(const Command& command) {
+  if (command.name.ends_with("|help")) return true;
+  if (command.container == CommandId::kSlowlog) return command.name != "slowlog|reset";
+  return !command.is(kAdmin) && !command.is(kNoMulti) && !command.is(kWrite) && (command.categories & kConnection) == 0;
+}
+
+// Returns true for a command on the data that a logged script cannot call.
+bool needs_own_node(const Command& command) {
+  return command.id == CommandId::kObjectFreq || command.id == CommandId::kObjectIdletime ||
+         command.id == CommandId::kMigrate || ((command.categories & kSearchCategory) != 0 && !command.is(kWrite));
 }
 
 bool is_forbidden_in_scripts(const Context& context, const Command& command) {
@@ -69,15 +87,17 @@ Called debug_in_script(ScriptHost& host, std::span<const std::string_view> argum
 
 }  // namespace
 
-ScriptCalls::ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags, bool read_only)
+ScriptCalls::ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags, bool read_only, ScriptMeter* meter)
     : context_(context),
       host_(host),
       read_only_(read_only || (flags & scripting::kNoWrites) != 0),
       allows_oom_((flags & scripting::kAllowOom) != 0),
-      db_(context.db) {}
+      db_(context.db),
+      meter_(meter) {}
 
 // Texts and their order as in Redis (redis/redis:src/script.c, scriptCall).
 Called ScriptCalls::call(std::span<const std::string_view> arguments, resp::Writer& reply) {
+  is_unsupported_ = false;
   const Command* const command = find(arguments);
   if (command == nullptr) return refuse("Unknown Redis command called from script");
   const Called objection = check(*command, arguments);
@@ -93,6 +113,19 @@ Called ScriptCalls::call(std::span<const std::string_view> arguments, resp::Writ
   if (watcher != nullptr && called.kind == Called::Kind::kReplied) {
     watcher->script_called(*command, arguments, std::string_view(reply.out()).substr(begin));
   }
+  return meter_ == nullptr ? called : measure(called, std::string_view(reply.out()).substr(begin));
+}
+
+// Redis lets a script that has begun to write use any amount of memory, so scripts do not expect these errors.
+Called ScriptCalls::measure(Called called, std::string_view reply) {
+  if (context_.applying && reply.starts_with('-')) {
+    const std::string_view error = reply.substr(1, reply.size() - 3);
+    if (error.starts_with("OOM ")) limit_error_ = error;
+    if (error == kReplyDropped) limit_error_ = kOverTransientMax;
+  }
+  if (!meter_->count_call(reply.size())) limit_error_ = "ERR " + std::string(scripting::kOutOfMemory);
+  if (!limit_error_.empty()) return {Called::Kind::kStop};
+  called.budget = &meter_->budget();
   return called;
 }
 
@@ -117,6 +150,7 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
   if (const store::ShardState& shards = context_.store.shards(); shards.active()) {
     if (const std::string_view why = shard_error_in_script(shards, command, arguments); !why.empty()) {
       context_.surroundings.script_out_of_reach(why);
+      is_unsupported_ = true;
       return refuse(why);
     }
     if (context_.sees_all_shards && needs_other_shards(shards, command, arguments)) {
@@ -164,17 +198,23 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   const bool is_shard = context_.store.shards().active();
   if (is_shard && !context_.surroundings.enter_command(inner)) return refuse("The script is going to be undone");
   try {
-    execute_charged(inner);
+    if (meter_ != nullptr) {
+      meter_->execute(inner);
+    } else {
+      execute_charged(inner);
+    }
     if (is_shard) context_.surroundings.leave_command(inner);
   } catch (const std::exception& error) {
     // Lua would catch it, and the script would continue after a command that is half done.
     ensure(!context_.applying, error.what());
     return refuse("-OOM not enough memory for this command");
   }
-  return {};
+  is_unsupported_ = reply.out().starts_with('-') && needs_own_node(command);
+  return {.work = inner.work};
 }
 
-// Of what a node answers by itself only what is the same on every node (redis-semantics, "Scripts").
+// Runs a command that a node answers by itself. A logged script gets only what is the same on every node
+// (redis-semantics, "Scripts").
 Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::string_view> arguments,
                                    resp::Writer& reply) {
   switch (command.id) {
@@ -187,22 +227,29 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
     case CommandId::kEcho:
       reply.bulk(arguments[1]);
       return {};
-    case CommandId::kTime:
-      reply.array(2);
-      reply.bulk_integer(context_.store.to_wall_ms(context_.clock_ms) / 1000);
-      reply.bulk_integer(context_.store.to_wall_ms(context_.clock_ms) % 1000 * 1000);
-      return {};
     case CommandId::kPublish:
     case CommandId::kSpublish:
       static_cast<void>(
           context_.surroundings.publish_applied(arguments[1], arguments[2], command.id == CommandId::kSpublish));
-      // How many heard it differs from node to node.
-      reply.integer(0);
+      [[fallthrough]];
+    case CommandId::kTime:
+      return answer_from_inputs(command, arguments, reply);
+    case CommandId::kPubsubChannels:
+    case CommandId::kPubsubNumpat:
+    case CommandId::kPubsubNumsub:
+    case CommandId::kPubsubShardchannels:
+    case CommandId::kPubsubShardnumsub:
+      if (!context_.has(Feature::kScriptInputs)) break;
+      return answer_from_inputs(command, arguments, reply);
+    case CommandId::kClusterKeyslot:
+      if (!context_.has(Feature::kScriptInputs)) break;
+      reply.integer(store::slot_of(arguments[2]));
       return {};
     case CommandId::kWait:
     case CommandId::kWaitaof:
       if (!context_.has(Feature::kRedis8Scripts)) break;
-      answer_wait_in_script(command.id == CommandId::kWaitaof, arguments, reply);
+      if (describe_node(command, arguments, reply)) return {.work = kNodeCommandWork};
+      answer_wait_in_script(context_, command.id == CommandId::kWaitaof, arguments, reply);
       return {};
     case CommandId::kDebug:
       return debug_in_script(host_, arguments, reply);
@@ -211,9 +258,37 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
   }
   if (is_command_command(command)) {
     answer_command_command(command, arguments, reply, context_.breather, context_.level);
-    return {};
+    return {.work = kNodeCommandWork};
   }
+  if (only_describes_node(command) && describe_node(command, arguments, reply)) return {.work = kNodeCommandWork};
+  is_unsupported_ = true;
   return refuse(kNotFromScript);
+}
+
+// A client that sees all shards as one server must not get the figures of one.
+bool ScriptCalls::describe_node(const Command& command, std::span<const std::string_view> arguments,
+                                resp::Writer& reply) {
+  return !context_.applying && !context_.sees_all_shards && context_.has(Feature::kScriptInputs) &&
+         context_.surroundings.describe_node(command, arguments, reply);
+}
+
+Called ScriptCalls::answer_from_inputs(const Command& command, std::span<const std::string_view> arguments,
+                                       resp::Writer& reply) {
+  const bool has_inputs = context_.has(Feature::kScriptInputs);
+  Called called;
+  if (command.id == CommandId::kTime) {
+    if (time_us_ == 0) time_us_ = has_inputs ? next_script_time_us(context_) : context_.clock_ms * 1000;
+    const std::int64_t wall_ms = context_.store.to_wall_ms(time_us_ / 1000);
+    reply.array(2);
+    reply.bulk_integer(wall_ms / 1000);
+    reply.bulk_integer(wall_ms % 1000 * 1000 + static_cast<std::int64_t>(time_us_ % 1000));
+  } else if (has_inputs) {
+    called.work = answer_from_subscribers(context_, command.id, arguments, reply);
+  } else {
+    reply.integer(0);
+  }
+  if (has_inputs) context_.surroundings.repeat_input(reply.out());
+  return called;
 }
 
 Called ScriptCalls::select(std::string_view number, resp::Writer& reply) {

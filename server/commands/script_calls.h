@@ -6,6 +6,7 @@
 
 #include "server/commands/context.h"
 #include "server/commands/script_host.h"
+#include "server/commands/script_meter.h"
 #include "server/scripting/machine.h"
 
 namespace redraft::commands {
@@ -13,8 +14,9 @@ namespace redraft::commands {
 // The world of one running script: redis.call runs commands in the script's own context, at the same entry or read.
 class ScriptCalls final : public scripting::Outside {
  public:
-  // `flags` are the script's; `read_only` was asked for by the command, EVAL_RO and its like.
-  ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags, bool read_only);
+  // `flags` are the script's; `read_only` was asked for by the command, EVAL_RO and its like. Without a `meter`, the
+  // script's budget is fixed.
+  ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags, bool read_only, ScriptMeter* meter = nullptr);
 
   Called call(std::span<const std::string_view> arguments, resp::Writer& reply) override;
   bool may_call(std::span<const std::string_view> arguments, bool& known) override;
@@ -23,6 +25,10 @@ class ScriptCalls final : public scripting::Outside {
   [[nodiscard]] bool go_on() override;
 
   [[nodiscard]] std::uint32_t selected_db() const { return db_; }
+  // If a command has reached a limit of memory and stopped the script: the error, without its '-'.
+  [[nodiscard]] const std::string& limit_error() const { return limit_error_; }
+  // Returns true if the last command was refused although a single Redis would have run it.
+  [[nodiscard]] bool last_call_was_unsupported() const { return is_unsupported_; }
 
  private:
   [[nodiscard]] const Command* find(std::span<const std::string_view> arguments) const;
@@ -30,6 +36,10 @@ class ScriptCalls final : public scripting::Outside {
   Called run(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
   Called call_elsewhere(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
   Called select(std::string_view number, resp::Writer& reply);
+  Called answer_from_inputs(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
+  [[nodiscard]] bool describe_node(const Command& command, std::span<const std::string_view> arguments,
+                                   resp::Writer& reply);
+  Called measure(Called called, std::string_view reply);
 
   Context& context_;
   ScriptHost& host_;
@@ -37,6 +47,10 @@ class ScriptCalls final : public scripting::Outside {
   bool allows_oom_;
   std::string refusal_;  // an answer's text
   std::uint32_t db_;     // SELECT inside the script counts for the script only
+  ScriptMeter* meter_;
+  std::uint64_t time_us_ = 0;  // as in Redis, TIME has one result in a whole script
+  std::string limit_error_;
+  bool is_unsupported_ = false;
 };
 
 }  // namespace redraft::commands

@@ -180,7 +180,7 @@ const scripting::Image& ScriptHost::prepare_library(std::string_view name, const
   scripting::Image image;
   std::vector<scripting::FunctionInfo> functions;
   // Whatever the budget was then: it fitted.
-  constexpr scripting::Budget kUnlimited{.memory_bytes = scripting::Heap::kRegionSize / 2,
+  constexpr scripting::Budget kUnlimited{.memory_bytes = scripting::Heap::kBlockLimit / 2,
                                          .steps = std::numeric_limits<std::uint64_t>::max(),
                                          .strict = false};
   // Entries will run this image, so Lua must not swallow a failed allocation, even when a read loads the library.

@@ -17,9 +17,9 @@
 #include "server/scripting/script_flags.h"
 #include "server/scripting/sha1.h"
 #include "server/scripting/shebang.h"
+#include "server/store/script_inputs.h"
 
 namespace redraft::store {
-class Breather;
 class Scripts;
 struct Library;
 }  // namespace redraft::store
@@ -37,6 +37,7 @@ class ScriptHost {
   struct Clues {
     bool names_keyspace_command = false;
     bool deletes_computed_keys = false;
+    bool names_pubsub_command = false;
   };
   // A script by its digest. Kept for reuse, so a pointer holds until the next call.
   struct Script {
@@ -149,6 +150,8 @@ class ScriptHost {
     virtual void script_refused(const Command& command, std::string_view error) = 0;
     // `again`: nothing came of it, it will run once more by the log.
     virtual void script_ended(bool again) = 0;
+    // The script has reached a limit, and its client gets this error.
+    virtual void script_aborted(std::string_view /*error*/) {}
     // redis.log, with Redis's levels from 0, debug, to 3, warning.
     virtual void script_logs(int level, std::string_view line) = 0;
     // Called when a script runs DEBUG SLEEP. The script's result does not depend on whether this node pauses.
@@ -165,6 +168,18 @@ class ScriptHost {
   // nullptr: nobody.
   void set_watcher(Watcher* watcher) { watcher_ = watcher; }
   [[nodiscard]] Watcher* watcher() { return watcher_; }
+
+  // What a script that runs as a read learns from its own node, in place of the replicated store::ScriptInputs.
+  class Node {
+   public:
+    virtual ~Node() = default;
+    [[nodiscard]] virtual std::uint64_t script_memory() = 0;
+    [[nodiscard]] virtual const store::SubscriberCounts& subscribers() const = 0;
+    [[nodiscard]] virtual const store::SubscriberCounts& home_subscribers() const = 0;
+  };
+  void set_node(Node* node) { node_ = node; }
+  [[nodiscard]] Node* node() { return node_; }  // may be null
+  std::uint64_t read_time_us = 0;               // the newest result of TIME in such a script
 
  private:
   static constexpr std::size_t kImagesMax = std::size_t{64} << 20;
@@ -190,6 +205,7 @@ class ScriptHost {
   std::optional<Running> running_;
   std::array<Digested, kDigests> digests_;
   Watcher* watcher_ = nullptr;
+  Node* node_ = nullptr;
 };
 
 }  // namespace redraft::commands

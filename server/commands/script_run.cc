@@ -1,6 +1,7 @@
 #include "server/commands/script_run.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
@@ -11,6 +12,25 @@
 #include "server/store/store.h"
 
 namespace redraft::commands {
+namespace {
+
+std::uint64_t memory_for_script(Context& context, ScriptHost& host) {
+  const bool asks_node = !context.applying && host.node() != nullptr;
+  return asks_node ? host.node()->script_memory() : context.store.script_inputs().memory_bytes;
+}
+
+// Has the request undone if the script's reply is an error that the server has caused, and not the script itself.
+void abort_if_ended(Context& context, const ScriptCalls& calls, scripting::Ending ending, std::string_view reply) {
+  const bool has_reached_limit =
+      ending == scripting::Ending::kSteps || ending == scripting::Ending::kMemory || !calls.limit_error().empty();
+  if (!reply.starts_with('-') || (!has_reached_limit && !calls.last_call_was_unsupported())) return;
+  const std::string_view error = reply.substr(0, reply.find('\r'));
+  context.surroundings.abort_request(error);
+  ScriptHost::Watcher* const watcher = script_host(context).watcher();
+  if (has_reached_limit && watcher != nullptr) watcher->script_aborted(error.substr(1));
+}
+
+}  // namespace
 
 bool take_key_count(Context& context, std::string_view not_a_number, std::size_t& keys) {
   const auto count = resp::parse_int64(context.argument(2));
@@ -36,7 +56,8 @@ scripting::Budget script_budget(const Context& context) {
   const auto limit = [&](std::string_view name, std::uint64_t standard) {
     return std::max(context.store.setting_number(name, standard), context.from_source ? standard : 0);
   };
-  return {limit("script-memory-max", usual.memory_bytes), limit("script-steps-max", usual.steps),
+  const std::uint64_t steps = context.has(Feature::kFewerScriptSteps) ? usual.steps : 4'000'000'000;
+  return {limit("script-memory-max", usual.memory_bytes), limit("script-steps-max", steps),
           context.has(Feature::kStrictScriptBudget)};
 }
 
@@ -68,11 +89,14 @@ bool run_script(Context& context, const ScriptRun& run) {
   running.function = run.function;
   running.applying = context.applying;
   host.begin_run(running);
-  ScriptCalls outside(context, host, run.flags, run.read_only);
+  std::optional<ScriptMeter> meter;
+  if (context.has(Feature::kAtomicScripts)) meter.emplace(context, memory_for_script(context, host));
+  ScriptCalls outside(context, host, run.flags, run.read_only, meter ? &*meter : nullptr);
+  const std::size_t reply_begin = context.reply.out().size();
   const scripting::Invocation invocation{.name = run.name,
                                          .keys = context.arguments.subspan(3, run.keys),
                                          .arguments = context.arguments.subspan(3 + run.keys),
-                                         .budget = script_budget(context),
+                                         .budget = meter ? meter->budget() : script_budget(context),
                                          .seed = context.random.next(),
                                          .shortest_numbers = context.has(Feature::kShortestScriptNumbers),
                                          .numbers = script_numbers(context.level)};
@@ -81,7 +105,13 @@ bool run_script(Context& context, const ScriptRun& run) {
                                                 : machine.run_script(run.image, invocation, outside, context.reply);
   const bool wrote = host.running()->wrote;
   host.end_run();
-  const bool stopped = ending == scripting::Ending::kStopped;
+  const bool lacked_memory = !outside.limit_error().empty();
+  if (lacked_memory) {
+    context.reply.out().resize(reply_begin);
+    context.reply.error(outside.limit_error() + " script: " + std::string(run.name));
+  }
+  if (meter) abort_if_ended(context, outside, ending, std::string_view(context.reply.out()).substr(reply_begin));
+  const bool stopped = ending == scripting::Ending::kStopped && !lacked_memory;
   if (stopped) host.want_log();
   if (ending == scripting::Ending::kKilled) host.note_killed();
   return stopped || ((wrote || run.writes) && machine.steps() < std::min(kLongRun, invocation.budget.steps));

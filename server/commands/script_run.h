@@ -46,6 +46,7 @@ class WatchedRun {
 // Runs it and answers. A read that came to a write answers nothing and tells the host. Returns whether the next run
 // goes into the log at once: it writes, as far as is known, and comes to that before long.
 bool run_script(Context& context, const ScriptRun& run);
+// The fixed budget for loading a library, for a trial, and for a call without kAtomicScripts.
 [[nodiscard]] scripting::Budget script_budget(const Context& context);
 [[nodiscard]] inline scripting::Numbers script_numbers(std::uint8_t level) {
   if (has(Feature::kOwnMath, level)) return scripting::Numbers::kOwnMath;

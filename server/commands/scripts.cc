@@ -56,9 +56,7 @@ void evaluate_digest(Context& context, bool read_only) {
   std::size_t keys = 0;
   if (!take_key_count(context, kNotAnInteger, keys)) return;
   if (const std::string* const body = context.store.scripts().body(sha)) {
-    // A copy: what is run may be dropped from the cache by what it is counted as.
-    const std::string kept = *body;
-    return evaluate(context, sha, kept, read_only);
+    return evaluate(context, sha, *body, read_only);
   }
   ScriptHost::Script* const known = context.applying ? nullptr : script_host(context).find(sha);
   if (known == nullptr) return context.reply.error(kNoScriptError);
@@ -194,20 +192,6 @@ void remember_script(Context& context, std::string_view body) {
   if (host.check(sha, body, shebang_words(context), error)) context.store.scripts().evaluated(sha, body);
 }
 
-bool is_script_call(const Command& command) {
-  switch (command.id) {
-    case CommandId::kEval:
-    case CommandId::kEvalRo:
-    case CommandId::kEvalsha:
-    case CommandId::kEvalshaRo:
-    case CommandId::kFcall:
-    case CommandId::kFcallRo:
-      return true;
-    default:
-      return false;
-  }
-}
-
 // What is unknown now may be known when it runs: the EVAL, SCRIPT LOAD or FUNCTION LOAD before it is on its way.
 ScriptPath script_path(const Command& command, std::span<const std::string_view> arguments, const store::Store& store,
                        ScriptHost& host) {
@@ -248,7 +232,7 @@ bool changes_scripts(const Command& command) {
 
 std::string_view body_for_log(const Command& command, std::span<const std::string_view> arguments,
                               const store::Store& store, ScriptHost& host) {
-  if (command.id != CommandId::kEvalsha) return {};
+  if (command.id != CommandId::kEvalsha && command.id != CommandId::kEvalshaRo) return {};
   const std::string sha = digest_argument(arguments[1]);
   if (store.scripts().body(sha) != nullptr) return {};
   const ScriptHost::Script* const known = host.find(sha);

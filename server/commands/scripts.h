@@ -26,7 +26,13 @@ enum class ScriptPath : std::uint8_t {
   kTry,   // so too, but should it come to a write it replies nothing, and `ScriptHost::take_wants_log` tells
   kLog,   // by an entry
 };
-[[nodiscard]] bool is_script_call(const Command& command);
+[[nodiscard]] constexpr bool is_script_call(CommandId id) {
+  return id == CommandId::kEval || id == CommandId::kEvalRo || id == CommandId::kEvalsha ||
+         id == CommandId::kEvalshaRo || id == CommandId::kFcall || id == CommandId::kFcallRo;
+}
+[[nodiscard]] constexpr bool is_script_call(const Command& command) {
+  return is_script_call(command.id);
+}
 // For a script call on the leader.
 [[nodiscard]] ScriptPath script_path(const Command& command, std::span<const std::string_view> arguments,
                                      const store::Store& store, ScriptHost& host);

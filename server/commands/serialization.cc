@@ -6,6 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/generic.h"
@@ -126,6 +127,7 @@ void dump(Context& context) {
   if (key == nullptr) return context.reply.null();
   std::string payload;
   rdb::seal_payload(payload, rdb::save_value(context.store, *key, payload, context.breather), &context.breather);
+  context.work += nominal_size(context, *key) / 4;
   context.reply.bulk(payload);
 }
 

@@ -42,7 +42,7 @@ void intersect(Context& context, Sources sources, Take take) {
   Breaths breaths(context);
   for_each_member(*sources.front(), [&](std::string_view member) {
     for (const store::Set* other : sources) {
-      breaths.step();
+      breaths.count(kLookupWork);
       if (other != sources.front() && !other->contains(member)) return true;
     }
     return take(member);
@@ -56,10 +56,10 @@ void subtract(Context& context, const Sources& sources, Take take) {
   Breaths breaths(context);
   for_each_member(*minuend, [&](std::string_view member) {
     for (std::size_t i = 1; i < sources.size(); ++i) {
-      breaths.step();
+      breaths.count(kLookupWork);
       if (sources[i] != nullptr && sources[i]->contains(member)) return true;
     }
-    breaths.step(member.size());
+    breaths.count(kScanWork, member.size());
     take(member);
     return true;
   });
@@ -75,7 +75,7 @@ void unite(Context& context, const Sources& sources, Take take) {
     for (std::size_t i = 0; i < sources.size(); ++i) {
       if (sources[i] == nullptr) continue;
       for_each_member(*sources[i], [&](std::string_view member) {
-        breaths.step(member.size());
+        breaths.count(kLookupWork, member.size());
         for (std::size_t j = 0; j < i; ++j) {
           if (sources[j] != nullptr && sources[j]->contains(member)) return true;
         }
@@ -90,7 +90,7 @@ void unite(Context& context, const Sources& sources, Take take) {
     if (source == nullptr) continue;
     for_each_member(*source, [&](std::string_view member) {
       members.emplace_back(member);
-      breaths.step(member.size());
+      breaths.count(kSortWork, member.size());
       return true;
     });
   }

@@ -184,7 +184,7 @@ bool load_keys(Context& context, const SortOptions& options, Items& items) {
   Breaths breaths(context);
   WorkingMemory memory(context);  // equal elements of a list all copy the same BY value
   return std::ranges::all_of(items.all, [&](Item& item) {
-    breaths.step(item.element.size() + (options.by ? options.by->size() : 0));
+    breaths.count(kSortWork, item.element.size() + (options.by ? options.by->size() : 0));
     if (load_key(context, options, items.texts, item)) return memory.add(item.text ? item.text->size() : 0);
     context.reply.error("ERR One or more scores can't be converted into double");
     return false;
@@ -253,7 +253,7 @@ void store_items(Context& context, const SortOptions& options, std::span<const I
       if (bytes > bytes_max) break;  // refused below
       result.push_back(look_up(context, pattern, item.element).value_or(std::string()));
       bytes += result.back().size();
-      breaths.step(pattern.size() + result.back().size());
+      breaths.count(kLookupWork, pattern.size() + result.back().size());
     }
   }
   if (!claim_value(context, place, bytes)) return release(context, result);
@@ -274,7 +274,7 @@ void load_items(Context& context, const store::Key& key, Places range, Items& it
   items.all.reserve(range.count);
   const auto add = [&](std::string_view element) {
     items.all.push_back({.element = items.texts.keep(element), .place = items.all.size(), .text = {}});
-    breaths.step(element.size());
+    breaths.count(kLookupWork, element.size());
   };
   if (key.type() == store::Type::kList) {
     static_cast<const store::List&>(*key.object()).for_each(range.first, range.count, add);

@@ -185,12 +185,12 @@ void intersect(Context& context, const AlgebraQuery& query, Take take) {
   smallest.for_each([&](std::string_view member, double score) {
     double combined = number_or_zero(weighted_score(query, smallest, score));
     for (std::size_t i = 1; i < query.sources.size(); ++i) {
-      breaths.step();
+      breaths.count(kLookupWork);
       const std::optional<double> other = query.sources[i].score(member);
       if (!other) return true;
       combined = combine(query.aggregate, combined, weighted_score(query, query.sources[i], *other));
     }
-    breaths.step();
+    breaths.count(kLookupWork, member.size());
     return take(member, combined);
   });
 }
@@ -199,9 +199,9 @@ ScoredMembers subtract(Context& context, const AlgebraQuery& query) {
   ScoredMembers members;
   Breaths breaths(context);
   query.sources.front().for_each([&](std::string_view member, double score) {
-    breaths.step();
+    breaths.count(kLookupWork);
     for (std::size_t i = 1; i < query.sources.size(); ++i) {
-      breaths.step();
+      breaths.count(kLookupWork);
       if (query.sources[i].score(member)) return true;
     }
     members.push_back({std::string(member), score});
@@ -229,7 +229,7 @@ ScoredMembers unite(Context& context, const AlgebraQuery& query) {
   for (const Source& source : query.sources) {
     source.for_each([&](std::string_view member, double score) {
       members.push_back({std::string(member), number_or_zero(weighted_score(query, source, score))});
-      breaths.step();
+      breaths.count(kSortWork);
       return true;
     });
   }

@@ -152,7 +152,7 @@ void remove_range(Context& context, std::string_view event, RanksOf ranks_of) {
   Breaths breaths(context);
   for (std::uint64_t i = 0; i < ranks.count; ++i) {
     set->remove_at(ranks.first);
-    breaths.step();
+    breaths.count(kStoreWork);
   }
   if (ranks.count > 0) {
     changed(context, key);

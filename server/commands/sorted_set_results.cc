@@ -29,6 +29,7 @@ void answer_ranks(Context& context, const store::SortedSet& set, Ranks ranks, bo
 }
 
 void sort_members(Context& context, ScoredMembers& members) {
+  context.work += kSortWork * members.size();
   Breaths breaths(context);
   std::ranges::sort(members, [&](const ScoredMember& a, const ScoredMember& b) {
     breaths.step();
@@ -51,7 +52,7 @@ void store_and_answer(Context& context, std::string_view key, const ScoredMember
   Breaths breaths(context);
   for (const ScoredMember& one : members) {
     set.set(one.member, one.score);
-    breaths.step();
+    breaths.count(kSortWork, one.member.size());
   }
   changed(context, key);
   context.notify(Event::kSortedSet, event, key);

@@ -167,6 +167,7 @@ std::uint64_t trim_with_references(Context& context, std::string_view key, Strea
   for (const auto& [name, group] : stream.groups()) read_by_all = std::min(read_by_all, group->last_id());
   bool has_kept_one = false;
   return stream.trim_each(*options.trim, read_by_all, context.breather, [&](StreamId id) {
+    context.work += kLookupWork;
     const bool needed = is_needed(stream, id);
     has_kept_one = has_kept_one || needed;
     // A Redis replica gets an XTRIM for the entries at the front.

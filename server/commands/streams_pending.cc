@@ -113,7 +113,7 @@ void answer_range(Context& context, const ConsumerGroup& group, const PendingRan
   std::int64_t answered = 0;
   Breaths breaths(context);
   const auto visit = [&](const Delivery& delivery) {
-    breaths.step();
+    breaths.count(kScanWork);
     if (answered >= range.count || delivery.id > range.end) return false;
     if (!is_idle_for(context, delivery, range.min_idle_ms)) return true;
     answer_delivery(context, delivery);
@@ -313,7 +313,7 @@ Autoclaimed claim_from(Context& context, const Claim& claim, const AutoclaimOpti
   StreamId next = options.start;
   const Delivery* pending = claim.group.pending().at_or_after(next);
   for (std::int64_t attempts = left * kAttemptsForEach; attempts > 0 && left > 0 && pending != nullptr; --attempts) {
-    breaths.step();
+    breaths.count(kLookupWork);
     const StreamId id = next = pending->id;
     if (!claim.stream.contains(id)) {
       claim.group.acknowledge(id);

@@ -29,7 +29,7 @@ void for_each_piece(Context& context, StringText& text, Visit visit) {
     const std::string_view piece = text.piece(offset);
     if (!visit(offset, piece)) return;
     offset += piece.size();
-    breaths.step(piece.size());
+    breaths.count(kScanWork, piece.size());
   }
 }
 

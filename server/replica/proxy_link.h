@@ -86,6 +86,7 @@ struct ProxyLink {
   // The keys of other shards that a script will delete although it has not declared them.
   std::vector<std::string> undeclared_keys = {};
   std::uint64_t prepared_request = 0;  // the number of the last request for which either was determined
+  std::uint64_t counted_input = 0;     // the bytes that had arrived when the home shard's subscribers were last copied
 };
 
 // The leader's part of a proxy's session (docs/internals/decisions/0031-proxy-sessions.md). Requests are named by their

@@ -99,6 +99,8 @@ struct Transaction {
   bool data = false;          // one of them touches data: only the leader runs it
   bool needs_memory = false;  // one of them is refused when there is none, and EXEC with it
   bool scripts = false;       // one of them is a script that may write, and is refused alone
+  bool calls_script = false;  // one of them is any script
+  bool new_script = false;    // one of those scripts is on its way to the replicated cache
   bool local = false;         // one of them is the node's own, and must run once
   bool has_local_reply = false;  // only this node can produce the reply of one of them
   bool changes_data = false;  // one of them is a write command, which min-replicas-to-write may refuse

@@ -55,6 +55,10 @@ class Collection : public Object {
     return static_cast<std::size_t>(kBaseBytes + bytes);
   }
   [[nodiscard]] bool small() const override { return in_block(); }
+  [[nodiscard]] std::size_t block_bytes() const override {
+    if (!in_block() || size() != count()) return 0;  // a hash keeps its fields with a TTL outside the block
+    return form_ == Form::kPacked ? packed_.bytes() : count() * sizeof(std::int64_t);
+  }
 
   [[nodiscard]] bool walk(std::string& to, std::size_t bytes_max) override {
     if (form_ != Form::kTable) return true;

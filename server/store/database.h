@@ -12,6 +12,16 @@
 
 namespace redraft::store {
 
+struct Options {
+  std::uint32_t databases = 16;
+  std::uint64_t hash_seed = 0;  // per cluster: replicated, in the snapshot, the same on every node
+};
+
+struct DatabaseCounts {
+  std::uint64_t keys = 0;  // physical, as DBSIZE
+  std::uint64_t expires = 0;
+};
+
 struct KeyTraits {
   using Item = Key*;
   static std::string_view key(const Key* key) { return key->name(); }

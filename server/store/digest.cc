@@ -104,6 +104,7 @@ std::string Store::digest_of_rest(std::string_view more, bool with_replies) cons
   digest.add(more);
   if (change_history_.is_replicated()) digest.add(change_history_.summary());
   if (!session_table_.empty()) digest.add(session_table_.encode(false));
+  if (!script_inputs_.empty()) digest.add(encode(script_inputs_));
   return digest.hex();
 }
 

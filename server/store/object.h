@@ -134,6 +134,9 @@ class Object {
   virtual void fill_as_stand_in() {}
   // Called when the value becomes `journaled`. It remembers the fields whose changes record no step of their own.
   virtual void remember_header() const {}
+  // Returns the size of a value that lies in one small block and is cheap to copy, and otherwise 0. Unlike `small`, the
+  // result is the same on every node.
+  [[nodiscard]] virtual std::size_t block_bytes() const { return 0; }
 
   // Its number while it is in parts.
   [[nodiscard]] std::uint64_t id() const {
@@ -172,6 +175,9 @@ class Object {
   bool abandoned = false;
   // Each change must first call `remember` (journal.h).
   bool journaled = false;
+  // The journal needs this value to restore a key. It owns the value while no key has it.
+  enum class Custody : std::uint8_t { kNone, kSaved, kDetached };
+  Custody custody = Custody::kNone;
 };
 
 // Records of the walk's stream; never renumbered.

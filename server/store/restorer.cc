@@ -73,6 +73,8 @@ Status Restorer::store_record(std::string_view body) {
       if (!store_->session_table_.decode(value)) return malformed("table of proxy sessions");
     } else if (name == ChangeHistory::kSetting) {
       if (!store_->change_history_.decode(value)) return malformed("history of changes");
+    } else if (name == ScriptInputs::kSetting) {
+      if (!Decoder(value)(store_->script_inputs_).done()) return malformed("inputs of scripts");
     } else if (!name.starts_with(IdempotencyTable::kPrefix)) {
       store_->settings_.emplace(name, value);
     } else if (!store_->idempotency_table_.restore_setting(name, value)) {

@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "resp/number.h"
-#include "server/store/journal.h"
 
 namespace redraft::store {
 
@@ -157,14 +156,24 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   return key;
 }
 
+void Store::save_key(std::uint32_t db, std::string_view name, const Place& place) const {
+  if (shared_.journal != nullptr) shared_.journal->save(db, name, place ? place.key() : nullptr);
+}
+
 Key* Store::find_for_change(std::uint32_t db, std::string_view name) {
   Place found = place(db, name);
   if (!found) return nullptr;
+  save_key(db, name, found);
   if (expired(*found.key())) {
     erase(found, false);
     return nullptr;
   }
   before_change(*found.database, found.slot, *found.at.leaf);
+  if (shared_.journal != nullptr && !shared_.journal->is_legacy() && found.key()->object() != nullptr) {
+    // Nodes differ in which expired fields they still hold, and the journal must count the same on all of them.
+    for (; with_due_fields(db, name) != nullptr; shared_.breathe()) expire_fields_of(db, *found.key(), 32);
+    shared_.journal->save_value(*found.key()->object());
+  }
   note_mutation(db, name);
   report_key(*found.database, *found.key());
   access_clock_.touch(*found.key());
@@ -247,7 +256,7 @@ void Store::tell_expired(const Database& database, const Key& key) const {
 void Store::discard(Object* object) {
   if (object == nullptr) return;
   if (shared_.observer != nullptr) shared_.observer->value_ended(*object);
-  if (shared_.journal != nullptr && shared_.journal->keep(object)) return;
+  if (shared_.journal != nullptr && shared_.journal->keep(*object)) return;
   if (object->in_parts) {
     object->abandoned = true;
     // It is the snapshot's memory now. If maxmemory counted it, evicting large values would free nothing.
@@ -256,12 +265,16 @@ void Store::discard(Object* object) {
   }
   std::unique_ptr<Object> owned(object);
   if (object->held() <= 64) return;
-  garbage_objects_.push_back(std::move(owned));
+  if (shared_.journal == nullptr) return garbage_objects_.push_back(std::move(owned));
+  // A script's loop can make and drop any number of values, so they cannot wait for the end of the entry.
+  constexpr std::size_t kSlice = 1024;
+  for (std::size_t elements = kSlice; !object->free_some(elements); elements = kSlice) shared_.breathe();
 }
 
 void Store::put(std::uint32_t db, std::string_view name, const KeyBlock::Value& value, std::uint64_t deadline_ms) {
   note_mutation(db, name);
   Place found = place(db, name);
+  save_key(db, name, found);
   const std::uint32_t access = access_clock_.of_value(found ? found.key() : nullptr);
   if (!found) {
     insert(found, KeyBlock::make(name, value, deadline_ms, access));
@@ -313,6 +326,7 @@ void Store::put_object(std::uint32_t db, std::string_view name, std::unique_ptr<
 bool Store::remove(std::uint32_t db, std::string_view name) {
   const Place found = place(db, name);
   if (!found) return false;
+  save_key(db, name, found);
   const bool existed = !expired(*found.key());
   erase(found, false);
   return existed;
@@ -323,6 +337,7 @@ void Store::set_deadline(std::uint32_t db, std::string_view name, std::uint64_t 
   ensure(static_cast<bool>(found), "a deadline is set on a key that exists");
   Key& key = *found.key();
   if (key.deadline_ms() == deadline_ms) return;
+  save_key(db, name, found);
   if (key.has_deadline() && deadline_ms != 0) {
     before_change(*found.database, found.slot, *found.at.leaf);
     report_key(*found.database, key);
@@ -337,12 +352,14 @@ void Store::set_deadline(std::uint32_t db, std::string_view name, std::uint64_t 
 void Store::rename(std::uint32_t from_db, std::string_view from, std::uint32_t to_db, std::string_view to) {
   Place source = place(from_db, from);
   ensure(static_cast<bool>(source), "a key that exists is renamed");
+  save_key(from_db, from, source);
   // Its leaf is walked while the object is still found there.
   before_change(*source.database, source.slot, *source.at.leaf);
   Key* const made =
       KeyBlock::make(to, KeyBlock::value_of(*source.key()), source.key()->deadline_ms(), source.key()->access());
   erase(source, true);
   Place target = place(to_db, to);
+  save_key(to_db, to, target);
   if (target) {
     replace(target, made, false);
   } else {
@@ -358,6 +375,7 @@ void Store::copy(std::uint32_t from_db, std::string_view from, std::uint32_t to_
   if (value.object != nullptr) value.object = value.object->copy(breather).release();
   Key* const made = KeyBlock::make(to, value, source.key()->deadline_ms(), access_clock_.of_value(nullptr));
   Place target = place(to_db, to);
+  save_key(to_db, to, target);
   if (target) {
     replace(target, made, false);
   } else {
@@ -366,20 +384,24 @@ void Store::copy(std::uint32_t from_db, std::string_view from, std::uint32_t to_
 }
 
 void Store::flush(std::uint32_t db) {
-  if (databases_[db]->keys == 0) return;
+  // A journal must act alike on all nodes, although some still hold expired keys.
+  if (databases_[db]->keys == 0 && shared_.journal == nullptr) return;
   if (mutations_ != nullptr) mutations_->database_mutated();
   if (key_observer_ != nullptr && db == 0) key_observer_->database_changes();
-  discard_database(db);
+  if (shared_.journal != nullptr) {
+    shared_.journal->flush(db);
+  } else {
+    discard_database(std::move(databases_[db]));
+  }
   databases_[db] = std::make_unique<Database>();
 }
 
-// Leaves a null pointer in the database's place.
-void Store::discard_database(std::uint32_t db) {
+void Store::discard_database(std::unique_ptr<Database> database) {
   const auto unwalked = walk_databases_.begin() + static_cast<std::ptrdiff_t>(walk_database_);
-  if (shared_.walking && std::find(unwalked, walk_databases_.end(), databases_[db].get()) != walk_databases_.end()) {
-    walk_flushed_.push_back(std::move(databases_[db]));
+  if (shared_.walking && std::find(unwalked, walk_databases_.end(), database.get()) != walk_databases_.end()) {
+    walk_flushed_.push_back(std::move(database));
   } else {
-    garbage_databases_.push_back(std::move(databases_[db]));
+    garbage_databases_.push_back(std::move(database));
   }
 }
 
@@ -391,7 +413,7 @@ void Store::adopt_database_count(bool may_shrink) {
   }
   const auto is_empty = [](const auto& database) { return database->keys == 0; };
   if (may_shrink && count < database_count_ && std::ranges::all_of(databases_, is_empty)) {
-    for (std::uint32_t db = count; db < databases_.size(); ++db) discard_database(db);
+    for (std::uint32_t db = count; db < databases_.size(); ++db) discard_database(std::move(databases_[db]));
     databases_.resize(count);
     database_count_ = count;
   }
@@ -404,6 +426,7 @@ void Store::flush_all() {
 
 void Store::swap(std::uint32_t a, std::uint32_t b) {
   if (key_observer_ != nullptr && (a == 0) != (b == 0)) key_observer_->database_changes();
+  if (shared_.journal != nullptr) shared_.journal->swap(a, b);
   std::swap(databases_[a], databases_[b]);
 }
 
@@ -422,41 +445,6 @@ void Store::adopt_staged() {
 
 void Store::drop_staged() {
   for (std::uint32_t db = database_count_; db < databases_.size(); ++db) flush(db);
-}
-
-// ---- WATCH
-
-void Store::touch(std::uint32_t db, std::string_view name) {
-  if (rehearses_) return;
-  ++change_count_;
-  const std::uint64_t hash = watch_hash(db, name);
-  watch_table_.touch(hash, index_);
-  change_history_.record(hash, index_);
-  if (access_clock_.counts_only_changes()) {
-    if (const Place found = place(db, name)) access_clock_.note_change(*found.key());
-  }
-  if (waiters_.any()) waiters_.mark_ready(db, name);
-  if (readers_ != nullptr) readers_->key_changed(db, name);
-  if (watched_ != nullptr) watched_->key_changed(db, name);
-  if (changes_ != nullptr) changes_->key_changed(db, name);
-  if (effects_ != nullptr) effects_->key_changed(db, name);
-  note_mutation(db, name, true);
-}
-
-void Store::touch_database(std::uint32_t db, bool was_flushed) {
-  ++change_count_;
-  watch_table_.touch_database(db, index_);
-  if (!was_flushed) change_history_.record(ChangeHistory::replacement_hash(db), index_);
-  if (waiters_.any()) waiters_.mark_database(db);
-  if (readers_ != nullptr) readers_->database_changed(db);
-  if (watched_ != nullptr) watched_->database_changed(db);
-  if (changes_ != nullptr) changes_->database_changed(db);
-  if (effects_ != nullptr) effects_->database_changed(db);
-  if (mutations_ != nullptr) mutations_->database_mutated();
-}
-
-std::uint64_t Store::watch_hash(std::uint32_t db, std::string_view name) const {
-  return db == 0 && is_known(name) ? known_hashes_.hash : hash_of(shared_.hash_seed + db, name);
 }
 
 // ---- Settings

@@ -21,6 +21,7 @@
 #include "server/store/field_expiry_report.h"
 #include "server/store/hash.h"
 #include "server/store/idempotency_table.h"
+#include "server/store/journal.h"
 #include "server/store/key.h"
 #include "server/store/key_hashes.h"
 #include "server/store/key_observer.h"
@@ -28,6 +29,7 @@
 #include "server/store/long_string.h"
 #include "server/store/observers.h"
 #include "server/store/record_splitter.h"
+#include "server/store/script_inputs.h"
 #include "server/store/scripts.h"
 #include "server/store/session_table.h"
 #include "server/store/set.h"
@@ -39,16 +41,6 @@
 #include "server/store/watch_table.h"
 
 namespace redraft::store {
-
-struct Options {
-  std::uint32_t databases = 16;
-  std::uint64_t hash_seed = 0;  // per cluster: replicated, in the snapshot, the same on every node
-};
-
-struct DatabaseCounts {
-  std::uint64_t keys = 0;  // physical, as DBSIZE
-  std::uint64_t expires = 0;
-};
 
 // The replicated state of one group: databases, logical clock, waiters, what WATCH looks at, cluster-wide settings. A
 // function of the entries that were applied and of nothing else (architecture, section 6). Not thread-safe; a store
@@ -251,6 +243,9 @@ class Store {
   [[nodiscard]] const Waiters& waiters() const { return waiters_; }
   [[nodiscard]] Scripts& scripts() { return scripts_; }
   [[nodiscard]] const Scripts& scripts() const { return scripts_; }
+  [[nodiscard]] ScriptInputs& script_inputs() { return script_inputs_; }
+  // Returns the journal of the running request, or null if that cannot be undone.
+  [[nodiscard]] const Journal* journal() const { return shared_.journal; }
   [[nodiscard]] IdempotencyTable& idempotency_table() { return idempotency_table_; }
   [[nodiscard]] SessionTable& session_table() { return session_table_; }
   [[nodiscard]] const SessionTable& session_table() const { return session_table_; }
@@ -468,7 +463,10 @@ class Store {
   void walked_object();
   void walked_database();
   void adopt_settings();
-  void discard_database(std::uint32_t db);
+  void discard_database(std::unique_ptr<Database> database);
+  void announce_key(std::uint32_t db, std::string_view name);
+  void announce_database(std::uint32_t db, bool was_flushed);
+  void save_key(std::uint32_t db, std::string_view name, const Place& place) const;
   void move_slot(Database& from, Database& to, std::uint32_t slot, bool index_expiry);
   void discard_slots(std::uint32_t first_db, const SlotSet& slots);
   void note_mutation(std::uint32_t db, std::string_view name, bool touched = false) const {
@@ -495,6 +493,7 @@ class Store {
   ChangeHistory change_history_;
   Waiters waiters_;
   Scripts scripts_;
+  ScriptInputs script_inputs_;
   IdempotencyTable idempotency_table_;
   SessionTable session_table_;
   std::string_view known_name_;  // see KnownKey

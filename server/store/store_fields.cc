@@ -88,6 +88,7 @@ Key* Store::with_due_fields(std::uint32_t db, std::string_view name) const {
 
 void Store::expire_named_fields(std::uint32_t db, std::string_view name, std::span<const std::string_view> words,
                                 std::size_t stride, LastFieldEvents events) {
+  if (shared_.journal != nullptr) save_key(db, name, place(db, name));
   Key* const key = with_due_fields(db, name);
   if (key == nullptr) return;
   std::vector<std::string> fields;

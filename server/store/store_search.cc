@@ -31,6 +31,7 @@ void Store::for_each_search_record(std::string_view prefix,
 }
 
 void Store::set_search_record(std::string_view name, std::optional<std::string_view> value) {
+  if (shared_.journal != nullptr) shared_.journal->save_search_record(name);
   ++search_record_changes_;
   if (value) {
     settings_.insert_or_assign(search_setting_name(name), std::string(*value));

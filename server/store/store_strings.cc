@@ -28,6 +28,7 @@ void Store::set_string(std::uint32_t db, std::string_view name, std::string_view
       found.key()->deadline_ms() == 0 && deadline_ms == 0 && (found.key()->flags_ & (Key::kRaw | Key::kJson)) == 0) {
     before_change(*found.database, found.slot, *found.at.leaf);
     note_mutation(db, name);
+    save_key(db, name, found);
     KeyBlock::set_inline(*found.key(), bytes);
     return;
   }
@@ -47,6 +48,7 @@ void Store::set_integer(std::uint32_t db, std::string_view name, std::int64_t va
   if (found && found.key()->is_integer() && found.key()->deadline_ms() == deadline_ms) {
     before_change(*found.database, found.slot, *found.at.leaf);
     note_mutation(db, name);
+    save_key(db, name, found);
     KeyBlock::set_integer(*found.key(), value);
     return;
   }

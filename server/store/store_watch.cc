@@ -1,4 +1,4 @@
-// Tells whether a watched key has changed.
+// Records the changes of keys, and tells whether a watched key has changed.
 
 #include "server/store/store.h"
 
@@ -31,6 +31,55 @@ Change Store::change_since(std::uint32_t db, std::string_view name, std::uint64_
 
 std::size_t Store::watch_place(std::uint32_t db, std::string_view name) const {
   return WatchTable::place_of(watch_hash(db, name));
+}
+
+// ---- Recording changes
+
+void Store::touch(std::uint32_t db, std::string_view name) {
+  const bool is_deferred = shared_.journal != nullptr && shared_.journal->defer_touch(db, name);
+  if (rehearses_) return;
+  ++change_count_;
+  if (!is_deferred) announce_key(db, name);
+  if (waiters_.any()) waiters_.mark_ready(db, name);
+  if (effects_ != nullptr) effects_->key_changed(db, name);
+  note_mutation(db, name, true);
+}
+
+// Tells WATCH, blocked reads and client-side caches of a change that is final.
+void Store::announce_key(std::uint32_t db, std::string_view name) {
+  const std::uint64_t hash = watch_hash(db, name);
+  watch_table_.touch(hash, index_);
+  change_history_.record(hash, index_);
+  if (access_clock_.counts_only_changes()) {
+    if (const Place found = place(db, name)) access_clock_.note_change(*found.key());
+  }
+  if (readers_ != nullptr) readers_->key_changed(db, name);
+  if (watched_ != nullptr) watched_->key_changed(db, name);
+  if (changes_ != nullptr) changes_->key_changed(db, name);
+}
+
+void Store::touch_database(std::uint32_t db, bool was_flushed) {
+  ++change_count_;
+  if (shared_.journal != nullptr) {
+    shared_.journal->defer_database_touch(db, was_flushed);
+  } else {
+    announce_database(db, was_flushed);
+  }
+  if (waiters_.any()) waiters_.mark_database(db);
+  if (effects_ != nullptr) effects_->database_changed(db);
+  if (mutations_ != nullptr) mutations_->database_mutated();
+}
+
+void Store::announce_database(std::uint32_t db, bool was_flushed) {
+  watch_table_.touch_database(db, index_);
+  if (!was_flushed) change_history_.record(ChangeHistory::replacement_hash(db), index_);
+  if (readers_ != nullptr) readers_->database_changed(db);
+  if (watched_ != nullptr) watched_->database_changed(db);
+  if (changes_ != nullptr) changes_->database_changed(db);
+}
+
+std::uint64_t Store::watch_hash(std::uint32_t db, std::string_view name) const {
+  return db == 0 && is_known(name) ? known_hashes_.hash : hash_of(shared_.hash_seed + db, name);
 }
 
 }  // namespace redraft::store

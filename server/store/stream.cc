@@ -64,8 +64,22 @@ void Stream::remember_node(StreamId first) const {
   });
 }
 
+void Stream::remember_append(const StreamNode& tail) const {
+  remember<Stream>(0, [truncate = tail.truncation()](Stream& stream) {
+    StreamNode& node = stream.nodes_.rbegin()->second;
+    const std::size_t before = node.bytes();
+    truncate(node);
+    stream.add_node_bytes(-static_cast<std::int64_t>(before - node.bytes()));
+    --stream.length_;
+  });
+}
+
 void Stream::before_change(StreamNode& node) {
   if (journaled) remember_node(node.first());
+  copy_for_snapshot(node);
+}
+
+void Stream::copy_for_snapshot(StreamNode& node) {
   if (must_copy(node.epoch)) put_part(shared_.walked, id(), node_part(node));
   node.epoch = shared_.epoch;
 }
@@ -115,7 +129,8 @@ void Stream::append(StreamId id, Fields fields) {
     StreamNode& made = nodes_.try_emplace(nodes_.end(), id, id, fields, shared_.epoch)->second;
     add_node_bytes(static_cast<std::int64_t>(made.memory()));
   } else {
-    before_change(*tail);
+    if (journaled) remember_append(*tail);
+    copy_for_snapshot(*tail);
     const std::size_t before = tail->bytes();
     tail->append(id, fields);
     add_node_bytes(static_cast<std::int64_t>(tail->bytes() - before));

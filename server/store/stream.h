@@ -145,6 +145,8 @@ class Stream final : public Object {
   void add_node_bytes(std::int64_t bytes);
   void remember_node(StreamId first) const;
   void before_change(StreamNode& node);
+  void copy_for_snapshot(StreamNode& node);
+  void remember_append(const StreamNode& tail) const;
   void take_node(Nodes::iterator node);
   [[nodiscard]] Nodes::iterator node_of(StreamId id);
   void find_first();

@@ -28,6 +28,15 @@ class StreamNode {
   [[nodiscard]] bool full(std::size_t entry_bytes, std::uint64_t bytes_max, std::uint64_t entries_max) const;
   // Needs id > last().
   void append(StreamId id, Fields fields);
+  // Returns a function that removes from this node, or from a copy of it, the entries that are appended from now on.
+  [[nodiscard]] auto truncation() const {
+    return [last = last_, count = count_, listpack = listpack_, size = bytes_.size()](StreamNode& node) {
+      node.last_ = last;
+      node.count_ = count;
+      node.listpack_ = listpack;
+      node.bytes_.resize(size);
+    };
+  }
   // No more entries will come.
   void finish() { bytes_.shrink_to_fit(); }
   // False when there is no such entry.

@@ -78,7 +78,7 @@ void Store::write_store_record() {
   put_number(body, index_);
   watch_table_.encode(body);
   put_number(body, settings_.size() + idempotency_table_.setting_count() + (session_table_.empty() ? 0 : 1) +
-                       (change_history_.is_replicated() ? 1 : 0));
+                       (change_history_.is_replicated() ? 1 : 0) + (script_inputs_.empty() ? 0 : 1));
   for (const auto& [name, value] : settings_) {
     put_bytes(body, name);
     put_bytes(body, value);
@@ -91,6 +91,10 @@ void Store::write_store_record() {
   if (change_history_.is_replicated()) {
     put_bytes(body, ChangeHistory::kSetting);
     put_bytes(body, change_history_.encode());
+  }
+  if (!script_inputs_.empty()) {
+    put_bytes(body, ScriptInputs::kSetting);
+    put_bytes(body, encode(script_inputs_));
   }
   put_number(body, next_user_);
   put_number(body, users_.size());

@@ -459,8 +459,9 @@ std::string InvariantChecker::run(const Store& store, bool all_values) {
 void InvariantChecker::check_store(const Store& store, bool all_values) {
   std::int64_t memory = 0;
   for (const auto& database : store.databases_) memory += check_database(store, *database, all_values);
-  // The store's memory count includes values that wait to be freed or that a snapshot still needs.
-  const bool has_detached = store.garbage() > 0 || !store.walk_objects_.empty() || !store.walk_flushed_.empty();
+  // The store's memory count includes values that wait to be freed, or that a snapshot or journal still needs.
+  const bool has_detached = store.shared_.journal != nullptr || store.garbage() > 0 || !store.walk_objects_.empty() ||
+                            !store.walk_flushed_.empty();
   require(has_detached ? memory <= store.shared_.memory : memory == store.shared_.memory,
           "the used memory is the sum over all keys and values");
   if (all_values || store.waiters().any_ready() || store.waiters().size() == 0) check_waiters(store.waiters());
@@ -507,6 +508,10 @@ std::int64_t InvariantChecker::check_database(const Store& store, const Database
   check_expiry_index(database.deadlines, keys_, [](const Key& key) { return key.deadline_ms(); });
   check_expiry_index(database.field_deadlines, keys_, field_index_time);
   return memory;
+}
+
+std::uint64_t work_of(const scripting::Machine& machine) {
+  return machine.work_;
 }
 
 }  // namespace redraft::generator

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/scripting/machine.h"
 #include "server/store/store.h"
 
 namespace redraft::generator {
@@ -37,5 +38,8 @@ class InvariantChecker {
   std::vector<const store::Key*> keys_;  // the keys of the database being checked
   std::string_view current_key_;
 };
+
+// Returns the work that the running script has been charged.
+[[nodiscard]] std::uint64_t work_of(const scripting::Machine& machine);
 
 }  // namespace redraft::generator

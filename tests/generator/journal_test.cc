@@ -36,7 +36,10 @@ class JournaledStore final : private commands::Surroundings {
     const std::string before = undoes ? store_.digest(breather_) : std::string();
     std::string ran;
     {
-      store::Journal journal(store_, undoes);
+      // Most values count as large, so that a legacy journal records steps instead of copying them.
+      const auto measure = [this](const store::Key&) { return random_.below(8U) == 0 ? 0 : std::uint64_t{1} << 20; };
+      const bool is_legacy = random_.below(2U) == 0;
+      store::Journal journal(store_, {.is_rehearsal = undoes && is_legacy, .is_legacy = is_legacy, .measure = measure});
       for (std::uint64_t count = 1 + random_.below(8U); count > 0; --count) ran += run_command(journal);
       if (undoes) journal.undo();
     }
@@ -51,18 +54,20 @@ class JournaledStore final : private commands::Surroundings {
   std::string run_command(store::Journal& journal) {
     const Request request = generator_.next();
     const commands::Command& command = *request.command;
-    if (!command.is(commands::kWrite) || !replica::UndoLog::can_undo(command) || commands::is_script_call(command) ||
-        command.id == commands::CommandId::kMigrate || (command.categories & commands::kSearchCategory) != 0) {
+    const std::uint8_t level = journal.is_legacy() ? commands::kFifthLevel : commands::kSixthLevel;
+    if (!command.is(commands::kWrite) || !replica::UndoLog::can_undo(command, level) ||
+        commands::is_script_call(command) || command.id == commands::CommandId::kMigrate ||
+        (command.categories & commands::kSearchCategory) != 0) {
       return {};
     }
     const std::vector<std::string_view> words(request.words.begin(), request.words.end());
     std::vector<std::uint32_t> positions;
     commands::find_key_positions(command, words, positions);
-    // Most values count as large, so that they record steps instead of being copied.
-    const auto measure = [this](const store::Key&) { return random_.below(8U) == 0 ? 0 : std::uint64_t{1} << 20; };
     for (const std::uint32_t position : positions) {
       checker_.mark_changed(words[position]);
-      for (std::uint32_t db = 0; db < store_.database_count(); ++db) journal.save(db, words[position], measure);
+      for (std::uint32_t db = 0; journal.is_legacy() && db < store_.database_count(); ++db) {
+        journal.legacy_save(db, words[position]);
+      }
     }
     std::string reply;
     resp::Writer writer(reply, resp::Writer::Protocol::kResp2);

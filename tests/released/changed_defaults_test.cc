@@ -25,6 +25,16 @@ TEST(ChangedDefaults, AreAdoptedOnceWhenTheFeatureLevelRises) {
   EXPECT_EQ(updated_defaults(store, commands::kSecondLevel), std::vector<std::string>{}) << "what is set later stays";
 }
 
+TEST(ChangedDefaults, SkipReleasesAndKeepAConfiguredValue) {
+  store::Store store(store::Options{.databases = 1});
+  store.set_setting("script-steps-max", "4000000000");
+  store.set_setting("script-memory-max", "134217728");
+  const auto is_configured = [](std::string_view name) { return name == "script-memory-max"; };
+  set(updated_defaults(store, commands::kSixthLevel, is_configured), store);
+  EXPECT_EQ(store.setting("script-steps-max"), "-1");
+  EXPECT_EQ(store.setting("script-memory-max"), "134217728");
+}
+
 TEST(ChangedDefaults, DoNotOverrideAChangedSetting) {
   store::Store store(store::Options{.databases = 1});
   store.set_setting("script-steps-max", "1000000");

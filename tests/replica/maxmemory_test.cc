@@ -150,7 +150,9 @@ TEST_F(MaxmemoryTest, ATransactionHasAnExtraMarginAndNoMore) {
   begin(1);
   limit_to(kMegabyte, "noeviction");
   const std::string replies = pipe(transaction(setranges(3, 30 * kMegabyte)));
-  EXPECT_TRUE(replies.ends_with(":31457280\r\n:31457280\r\n-" + std::string(kWouldExceed) + "\r\n")) << replies;
+  EXPECT_TRUE(replies.ends_with("discarded because of: " + std::string(kWouldExceed) + "\r\n")) << replies;
+  EXPECT_EQ(pipe({{"DBSIZE"}}), ":0\r\n");
+  EXPECT_TRUE(pipe(transaction(setranges(2, 30 * kMegabyte))).ends_with(":31457280\r\n:31457280\r\n"));
   EXPECT_TRUE(pipe(transaction(sets(1, 1))).ends_with("because of previous errors.\r\n"));
 }
 

@@ -106,7 +106,7 @@ void arop(Context& context) {
     Breaths breaths(context);
     for (store::Array::Cursor at(*array, range->from, range->to); at.next();) {
       aggregate.add(at.value());
-      breaths.step(at.value().size());
+      breaths.count(kScanWork, at.value().size());
     }
   }
   aggregate.answer(context.reply);

@@ -31,7 +31,7 @@ SliceCounts count_slices(Context& context, const store::Array& array) {
     slice = at.index() / array.slice_size();
     if (counts.slices++ == 0 || slice / kSlicesPerTable != table) ++counts.tables;
     table = slice / kSlicesPerTable;
-    breaths.step();
+    breaths.count(kScanWork);
   }
   return counts;
 }
@@ -57,7 +57,7 @@ SliceDensity measure_slices(Context& context, const store::Array& array) {
     for (; more && at.index() / array.slice_size() == first / array.slice_size(); more = at.next()) {
       last = at.index();
       ++count;
-      breaths.step();
+      breaths.count(kScanWork);
     }
     if (count <= sparse_max) {
       ++density.sparse;

@@ -27,7 +27,7 @@ constexpr std::size_t kRegexBytesMax = 2048;
 class GrepBudget {
  public:
   explicit GrepBudget(Context& context)
-      : breather_(context.breather), is_limited_(regex_engine(context) != regex::Engine::kLegacy) {}
+      : context_(context), is_limited_(regex_engine(context) != regex::Engine::kLegacy) {}
 
   void add_element(std::size_t bytes) {
     const std::uint64_t allowance = 256 + 4 * bytes + 64 * std::min<std::size_t>(bytes, 1 << 20);
@@ -37,9 +37,10 @@ class GrepBudget {
   // Returns false once the budget is exhausted.
   bool spend(std::uint64_t steps) {
     spent_ += steps;
+    context_.work += steps;
     if (spent_ >= next_yield_) {
       next_yield_ = spent_ + kStepsBetweenYields;
-      breather_.breathe();
+      context_.breather.breathe();
     }
     return !exhausted();
   }
@@ -49,7 +50,7 @@ class GrepBudget {
   static constexpr std::uint64_t kReserve = 50'000'000;
   static constexpr std::uint64_t kStepsBetweenYields = 1 << 16;
 
-  store::Breather& breather_;
+  Context& context_;
   bool is_limited_;
   std::uint64_t steps_max_ = kReserve;
   std::uint64_t spent_ = 0;

@@ -106,7 +106,7 @@ store::Array& resize_ring(Context& context, const store::Array& ring, std::uint6
   for (std::uint64_t index = 0; index < kept; ++index, oldest = (oldest + 1) % length) {
     const std::string_view value = ring.get(oldest).value_or("");
     resized.set(index, value);
-    breaths.step(value.size());
+    breaths.count(kLookupWork, value.size());
   }
   resized.set_next_index(kept);
   const std::string_view key = context.argument(1);

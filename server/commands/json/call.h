@@ -38,6 +38,7 @@ struct JsonPath : json::Path {
 class JsonCall {
  public:
   explicit JsonCall(Context& of) : context(of), budget(json::Path::kStepsMax, [&of] { of.breather.breathe(); }) {}
+  ~JsonCall() { context.work += 2 * kScanWork * budget.spent(); }
 
   // Parses argument `i`, or returns the legacy root if there are fewer arguments.
   [[nodiscard]] std::optional<JsonPath> path(std::size_t i);

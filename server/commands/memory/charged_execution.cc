@@ -118,6 +118,10 @@ MemoryBudget* net_growth_budget(const Context& context) {
   return is_charged(context) && context.has(Feature::kNetGrowthBudget) ? context.budget : nullptr;
 }
 
+std::int64_t size_of_named_keys(Context& context) {
+  return size_of_keys(context, distinct_keys(*context.command, context.arguments));
+}
+
 void execute_charged(Context& context) {
   if (!context.command->is(kWrite) || !is_charged(context)) return execute(context);
   context.has(Feature::kNetGrowthBudget) ? execute_charging_net_growth(context) : legacy_execute_charged(context);

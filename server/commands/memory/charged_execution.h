@@ -9,6 +9,9 @@ namespace redraft::commands {
 // entry lacks kNetGrowthBudget.
 [[nodiscard]] MemoryBudget* net_growth_budget(const Context& context);
 
+// Returns the nominal size of the keys that the command names, in its own database.
+[[nodiscard]] std::int64_t size_of_named_keys(Context& context);
+
 // Like `execute`, for a command in a script or in a transaction with open-ended writes. Charges the memory budget what
 // the command adds, and refunds what it pops, trims, overwrites or deletes. A script's command gets -OOM if it may not
 // fit, because the leader could not check it before logging the script.

@@ -12,8 +12,8 @@ namespace redraft::commands {
 
 // maxmemory and the bounds that follow from it (docs/reference/configuration.md, "Memory").
 struct MemoryLimit {
-  // How much more than a single command a script or transaction may add. Stopping one halfway leaves its earlier writes
-  // in place, so it is only the last defence against running out of memory.
+  // How much more than a single command a script or transaction may add. Redis would let it finish, so ending and
+  // undoing it is only the last defence against running out of memory.
   static constexpr std::uint64_t kExtraMargin = std::uint64_t{64} << 20;
 
   std::uint64_t bytes = 0;  // 0: no limit

@@ -35,6 +35,11 @@ bool is_deletion_word(std::string_view word) {
   return equals_ignoring_case(word, "del") || equals_ignoring_case(word, "unlink");
 }
 
+bool is_pubsub_word(std::string_view word) {
+  return equals_ignoring_case(word, "publish") || equals_ignoring_case(word, "spublish") ||
+         equals_ignoring_case(word, "pubsub");
+}
+
 // Looks at the string literals that consist of one word, and at the text that follows them.
 ScriptHost::Clues find_clues(std::string_view code) {
   constexpr std::size_t kArgumentsMax = 200;
@@ -47,6 +52,7 @@ ScriptHost::Clues find_clues(std::string_view code) {
     if (end == code.size() || code[end] != (code[at] == '[' ? ']' : code[at])) continue;
     const std::string_view word = code.substr(at + 1, end - at - 1);
     clues.names_keyspace_command = clues.names_keyspace_command || is_keyspace_word(word);
+    clues.names_pubsub_command = clues.names_pubsub_command || is_pubsub_word(word);
     if (!is_deletion_word(word)) continue;
     const std::string_view arguments = code.substr(end, kArgumentsMax);
     if (arguments.find("..") < arguments.find(')')) clues.deletes_computed_keys = true;
@@ -206,6 +212,12 @@ bool needs_trial(Context& context) {
   if (!code) return false;
   return code->clues.names_keyspace_command || may_delete_elsewhere(*code, context.arguments.subspan(3, keys)) ||
          std::ranges::any_of(context.arguments.subspan(3), is_keyspace_word);
+}
+
+bool may_count_subscribers(Context& context) {
+  const std::optional<TrialCode> code = code_for_trial(context);
+  // An unknown script may be loaded by an earlier request of the same pipeline.
+  return !code || code->clues.names_pubsub_command || std::ranges::any_of(context.arguments.subspan(3), is_pubsub_word);
 }
 
 TrialResult run_trial(Context& context) {

@@ -15,6 +15,9 @@ namespace redraft::commands {
 // deletes keys whose names it computes although its first key has no hash tag.
 [[nodiscard]] bool needs_trial(Context& context);
 
+// Returns true if the code or the arguments of the call name PUBLISH, SPUBLISH or PUBSUB.
+[[nodiscard]] bool may_count_subscribers(Context& context);
+
 struct TrialResult {
   bool needs_all_keys = false;  // the script would call a command such as KEYS or FLUSHDB
   bool too_large = false;       // it may delete keys of other shards, and its values are too large to find out which

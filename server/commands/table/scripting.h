@@ -40,9 +40,8 @@ inline constexpr std::string_view kKeysOfScripts =
 inline constexpr std::string_view kKeysOfReadingScripts =
     "RO access @2 #0:1:1 !what a script reads of its keys is not known";
 inline constexpr std::string_view kScriptLimitsNote =
-    "A script fails when it exceeds `script-steps-max` or `script-memory-max`. These limits do not depend on time, "
-    "so all nodes stop it at the same point. SCRIPT KILL stops only a script that has not written. The default step "
-    "limit stops any other after 1 to 3 seconds, or 10 seconds if it mostly creates strings.";
+    "A script that exceeds `script-steps-max` or `script-memory-max` fails and changes nothing. SCRIPT KILL stops only "
+    "a script that has not written. By default, an endless script ends by itself within about a minute.";
 inline constexpr std::string_view kFunctionLimitsNote =
     "Has the same limits as EVAL. A library's variables are reset before each call, so a counter kept in one always "
     "returns 1.";

@@ -3,7 +3,7 @@ add_library(clients
   administration.cc backpressure.cc client_input.cc client_layer.cc client_output.cc client_pause.cc closer.cc
   command_names.cc config_sync.cc dismissal.cc dispatcher.cc events.cc identity_gate.cc inner_runs.cc leader_wait.cc
   local_commands.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
-  shared_settings.cc startup_wait.cc users.cc
+  script_input_source.cc shared_settings.cc startup_wait.cc users.cc
   blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
   cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
   cross_shard/cache_invalidation.cc cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc

@@ -5,6 +5,7 @@
 
 #include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/writes/request_encoding.h"
+#include "server/replica/local/local.h"
 #include "server/replica/state/debug_poison.h"
 #include "server/replica/state/shards/call_reply.h"
 
@@ -26,6 +27,7 @@ ClientLayer::ClientLayer(Settings& settings, Host& host, Group& group, Peers& pe
       services_{settings, host, group, state_, peers, statistics, self, now, sessions_, output_},
       redirects_(services_, commit_protocol.network(), config_sync_, leader_wait_, std::move(no_leader_reason)) {
   state_.scripts().set_watcher(&scripts_);
+  state_.scripts().set_node(&script_inputs_);
 }
 
 // ---- Called by the host
@@ -181,6 +183,7 @@ void ClientLayer::follow(bool led) {
 }
 
 void ClientLayer::lead() {
+  script_inputs_.forget_logged();
   proxied_.term_began();
   identity_gate_.term_began();
   cancel_reads();  // cancels the ReadIndex rounds that this node began as a follower
@@ -287,6 +290,14 @@ void ClientLayer::denied(std::uint32_t db, const commands::Command& command, Arg
                          std::string_view where) {
   users_.note_denial(sessions_.find(running_.session), command, arguments, state_.acl_databases(db), state_.store(),
                      where, now_);
+}
+
+bool ClientLayer::describe_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) {
+  Session* const session = sessions_.find(running_.session);
+  if (session == nullptr || local::find_local(command.id) == nullptr) return false;
+  if (commands::may_block(command) && !group_.leading()) return false;  // only the leader can answer WAIT
+  local_commands_.run_queued(session, command, arguments, reply);
+  return true;
 }
 
 void ClientLayer::users_replaced(const std::set<std::string>& names) {

@@ -34,6 +34,7 @@
 #include "server/replica/clients/redis_replicas.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/running_command.h"
+#include "server/replica/clients/script_input_source.h"
 #include "server/replica/clients/scripts.h"
 #include "server/replica/clients/search/search_dispatch.h"
 #include "server/replica/clients/search/searches.h"
@@ -148,11 +149,17 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] ReadWaits& read_waits() { return read_waits_; }
   [[nodiscard]] Scripts& scripts() { return scripts_; }
   [[nodiscard]] Searches& searches() { return searches_; }
+  [[nodiscard]] ScriptInputSource& script_inputs() { return script_inputs_; }
+  [[nodiscard]] bool awaits_subscribers() const { return proxied_.awaits_subscribers(); }
 
   // GroupClients
   void batch_begins(const Batch& batch) override { applied_replies_.batch_begins(batch); }
   void batch_applied(const Batch& batch) override { applied_replies_.batch_applied(batch); }
-  void batch_lost(const Batch& batch, Outcome outcome) override { lost_writes_.batch_lost(batch, outcome); }
+  void batch_lost(const Batch& batch, Outcome outcome) override {
+    script_inputs_.forget_logged();
+    lost_writes_.batch_lost(batch, outcome);
+  }
+  void log_script_inputs() override { script_inputs_.log_changes(); }
   void term_began() override { restart_blocked(); }
   void settings_changed() override;
   void caught_up() override;
@@ -209,6 +216,7 @@ class ClientLayer final : public GroupClients {
   void refused(std::uint32_t db, const commands::Command& command, Arguments arguments) override {
     denied(db, command, arguments, "lua");
   }
+  bool describe_node(const commands::Command& command, Arguments arguments, resp::Writer& reply) override;
   commands::ScriptHost* script_host() override { return &state_.scripts(); }
   commands::Effects* effects() override { return redis_replicas_.effects(); }
   // Only the client's own node runs the searches of a logged transaction.
@@ -247,6 +255,7 @@ class ClientLayer final : public GroupClients {
   RdbSaver rdb_saver_{group_, host_, settings_, statistics_, now_};
   RunningCommand running_;
   Closer closer_{services_};
+  ScriptInputSource script_inputs_{services_, pubsub_};
 
   // Held sessions
   ReadyQueue ready_{services_};

@@ -260,9 +260,7 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
       changes_count(session, command, arguments) || logs_read(session, command, arguments)) {
     return handlers_.writes.propose(session, command.id, command, arguments);
   }
-  if (commands::is_script_call(command) && !command.is(commands::kReadonly)) {
-    return handlers_.scripts.dispatch(session, command, arguments);
-  }
+  if (commands::is_script_call(command)) return handlers_.scripts.dispatch(session, command, arguments);
   // Requests after a read that may block stay unparsed until that read is answered.
   if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) session.hold(Hold::kOrder);
   handlers_.reads.add(session, command, arguments);

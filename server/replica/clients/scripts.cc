@@ -35,6 +35,7 @@ Scripts::Scripts(const ClientServices& services, RunningCommand& running, Tracki
       reads_(reads) {}
 
 bool Scripts::dispatch(Session& session, const Command& command, Arguments arguments) {
+  if (command.is(commands::kReadonly)) return dispatch_read(session, command, arguments, /*tries=*/false);
   if (min_replicas_.refuses(session) &&
       commands::script_declares_writes(command, arguments, *state_.store(), state_.scripts())) {
     return refusals_.refuse(session, &command, MinReplicas::kError);
@@ -62,13 +63,13 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
 // A proxied connection outlives its leader, and libraries go on to use EVALSHA on it. A new script therefore reaches
 // the cache of every node before the client gets a reply, even if the script does not write.
 bool Scripts::dispatch_read(Session& session, const Command& command, Arguments arguments, bool tries) {
-  const bool replicates = must_replicate_script(group_, session, command, arguments);
-  if (replicates && !session.pending.empty()) {  // only the oldest request can wait for a log entry
+  const std::optional<std::string_view> body = script_to_replicate(group_, session, command, arguments);
+  if (body && !session.pending.empty()) {  // only the oldest request can wait for a log entry
     session.hold(Hold::kOrder);
     return false;
   }
-  if (replicates) replicate_script(group_, arguments[1]);
-  reads_.add(session, command, arguments, tries, /*awaits_entry=*/replicates);
+  if (body) replicate_script(group_, *body);
+  reads_.add(session, command, arguments, tries, /*awaits_entry=*/body.has_value());
   return true;
 }
 
@@ -127,6 +128,13 @@ void Scripts::script_called(const Command& command, Arguments arguments, std::st
 void Scripts::script_ended(bool again) {
   monitors_.script_ended(again);
   again ? script_log_.clear() : flush_log();
+}
+
+void Scripts::script_aborted(std::string_view error) {
+  const std::uint64_t now_s = now_.monotonic_us / 1'000'000;
+  if (state_.replaying() || (last_abort_.first == now_s && last_abort_.second == error)) return;
+  last_abort_ = {now_s, std::string(error)};
+  host_.log(LogLevel::kWarning, fmt::format("A script has reached a limit and has changed nothing: {}", error));
 }
 
 // Handles redis.log(). Every node runs a replicated script, but only the client's own node writes the line to its

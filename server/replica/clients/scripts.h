@@ -36,7 +36,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
           Events& events, Redirects& redirects, MinReplicas& min_replicas, Refusals& refusals, MemoryAdmission& memory,
           Writes& writes, Reads& reads);
 
-  // Handles a script call that is not read-only. Returns false if the session is held.
+  // Handles a script call. Returns false if the session is held.
   bool dispatch(Session& session, const commands::Command& command, Arguments arguments);
 
   // Returns true while a script that has passed busy-reply-threshold lets the host serve other clients.
@@ -53,6 +53,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
     if (running_.session != 0) output_.inner_runs().refuse(command, error);
   }
   void script_ended(bool again) override;
+  void script_aborted(std::string_view error) override;
   void script_logs(int level, std::string_view line) override;
   void script_sleeps(std::uint64_t microseconds) override;
   [[nodiscard]] bool script_lacks_memory() const override { return group_.lacks_memory(); }
@@ -79,6 +80,7 @@ class Scripts final : public commands::ScriptHost::Watcher {
   Reads& reads_;
 
   std::vector<std::pair<LogLevel, std::string>> script_log_;  // log lines of the script that is running as a read
+  std::pair<std::uint64_t, std::string> last_abort_;  // the second and the error, so that a client cannot flood the log
   std::uint64_t called_began_ns_ = 0;  // start time of the command that the script has called; 0 if it is not timed
   bool busy_ = false;                  // true while Host::serve_busy_clients is running
 };

@@ -17,11 +17,14 @@ struct ChangedDefault {
 };
 constexpr auto kChangedDefaults = std::to_array<ChangedDefault>({
     {Feature::kFewerScriptSteps, "script-steps-max", "4000000000", "300000000"},
+    {Feature::kAtomicScripts, "script-steps-max", "300000000", "-1"},
+    {Feature::kAtomicScripts, "script-memory-max", "134217728", "-1"},
 });
 
 }  // namespace
 
-std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level) {
+std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level,
+                                          const std::function<bool(std::string_view)>& is_configured) {
   const std::uint64_t present = store.setting_number(kDefaultsLevel, commands::kFirstLevel);
   const std::string password = store.setting("requirepass").value_or("");
   const bool must_hash = has(Feature::kHashedRequirepass, level) && password != local::hashed_requirepass(password);
@@ -29,7 +32,12 @@ std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_
   std::vector<std::string> words{"0", std::string(kDefaultsLevel),
                                  std::to_string(std::max<std::uint64_t>(level, present))};
   for (const ChangedDefault& one : kChangedDefaults) {
-    if (has(one.feature, present) || !has(one.feature, level) || store.setting(one.name) != one.before) continue;
+    if (has(one.feature, present) || !has(one.feature, level) || (is_configured && is_configured(one.name))) continue;
+    if (words[words.size() - 2] == one.name) {  // the cluster skips a release
+      words.back() = one.now;
+      continue;
+    }
+    if (store.setting(one.name) != one.before) continue;
     words.emplace_back(one.name);
     words.emplace_back(one.now);
   }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,7 +18,8 @@ inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 
 // Returns the arguments of the kSetSetting entry to log when all members support `level`, or nothing if no entry is
 // needed. From level 4 on, an entry is also needed while the state holds a plain requirepass, which any such entry
-// replaces with its hash.
-[[nodiscard]] std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_t level);
+// replaces with its hash. A setting that the leader's configuration names keeps its value.
+[[nodiscard]] std::vector<std::string> updated_defaults(
+    const store::Store& store, std::uint8_t level, const std::function<bool(std::string_view)>& is_configured = {});
 
 }  // namespace redraft::replica

@@ -371,7 +371,8 @@ void Group::update_defaults() {
       now_.monotonic_us < defaults_checked_us_ + kCheckInterval_us)
     return;
   defaults_checked_us_ = now_.monotonic_us;
-  const std::vector<std::string> words = updated_defaults(*state_.store(), feature_level());
+  const std::vector<std::string> words = updated_defaults(
+      *state_.store(), feature_level(), [this](std::string_view name) { return settings_.given(name); });
   if (!words.empty()) log(commands::CommandId::kSetSetting, words);
   // A level takes effect with its first entry, which an idle cluster would not log when feature-level-max is lifted.
   if (state_.applied_level() < feature_level() && pipeline_.empty() && settings_.given("feature-level-max")) {
@@ -437,7 +438,8 @@ PeerStatus Group::status() {
           .commit_p50_us = recent_commits_.p50(),
           .commit_p99_us = recent_commits_.p99(),
           .drained = drained() ? 1U : 0U,
-          .impaired = impaired() ? 1U : 0U};
+          .impaired = impaired() ? 1U : 0U,
+          .script_memory_bytes = machine_memory_.script_bytes()};
 }
 
 void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {

@@ -53,6 +53,8 @@ class GroupClients : public Replies {
   // The first entry of a new term was applied, which removed all blocked clients from the state.
   virtual void term_began() = 0;
   virtual void settings_changed() = 0;
+  // This leader is about to log a command that may run a script.
+  virtual void log_script_inputs() = 0;
   // All entries that were in the log when this node started are applied. Called again after each later entry.
   virtual void caught_up() = 0;
   // A snapshot has replaced the state. No replies or events were produced for the entries that it covers.
@@ -140,6 +142,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // A drained node leads only if no other node can (raft::Drained). Both functions need Raft to be running.
   void set_drained(bool drained) { feed(raft::Drained{raft()->id(), drained}); }
   [[nodiscard]] bool drained() const { return raft()->is_drained(raft()->id()); }
+  [[nodiscard]] std::size_t voters() const;
   [[nodiscard]] bool raft_leads() const;
   // Returns true if commands may be proposed: this node is the Raft leader and has proposed its term's first entry.
   [[nodiscard]] bool leading() const override;
@@ -164,6 +167,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // ends that wait. The order of the commands is kept.
   void log_deferred(const CommandHeader& header, Arguments arguments, std::uint64_t delay_us);
   void end_deferral() { pipeline_.end_deferral(); }
+  // Call it before logging a command that may run a script.
+  void log_script_inputs() { clients_.log_script_inputs(); }
   // Records how long a command took to apply, which determines how many commands of its kind fit into an entry.
   void command_took(commands::CommandId id, std::uint64_t ns) { pipeline_.applied(id, ns); }
   [[nodiscard]] std::uint64_t open_batch() const { return pipeline_.open_number(); }
@@ -285,7 +290,6 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !diverged(); }
   [[nodiscard]] bool leader_can_serve() const;
   void begin_term(const raft::Entry& entry);
-  [[nodiscard]] std::size_t voters() const;
 
   [[nodiscard]] bool snapshot_iteration_lags() const;
   [[nodiscard]] bool raft_has_room() const;

@@ -44,6 +44,14 @@ bool MachineMemory::admits_compressed(std::uint64_t bytes) const {
   return process_.has_room_for(bytes * kCompressionRatioMax);
 }
 
+// Other processes may share the machine, so a script gets half of the free memory only if the data are large.
+std::uint64_t MachineMemory::script_bytes() const {
+  constexpr std::uint64_t kUsualBytes = std::uint64_t{1} << 30;
+  if (process_.usable_memory_bytes == 0) return kUsualBytes + 4 * sampled_data_;
+  const std::uint64_t free = process_.free_bytes();
+  return std::min(std::clamp(kUsualBytes, free / 8, free / 5) + 4 * sampled_data_, free / 2) + 1;  // 0 means unknown
+}
+
 std::string MachineMemory::describe_shortage() const {
   return fmt::format("it uses {} MB of the {} MB that its machine allows", process_.used_bytes() >> 20,
                      process_.usable_memory_bytes >> 20);

@@ -25,6 +25,8 @@ class MachineMemory {
   [[nodiscard]] bool admits(std::uint64_t bytes);
   // Returns true if it has enough even if they are compressed as far as possible.
   [[nodiscard]] bool admits_compressed(std::uint64_t bytes) const;
+  // Returns how much memory one script may take, which is never 0.
+  [[nodiscard]] std::uint64_t script_bytes() const;
   // Returns the reason for a refusal, with this node's figures.
   [[nodiscard]] std::string describe_shortage() const;
 

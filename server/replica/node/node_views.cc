@@ -287,6 +287,9 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.functions = scripts.function_count();
   view.libraries = scripts.libraries().size();
   for (const auto& [name, library] : scripts.libraries()) view.library_bytes += library.code.size();
+  constexpr std::uint64_t kBytesPerScript = 160;  // its digest and its place in the cache
+  view.used_memory += view.scripts * kBytesPerScript + view.script_bytes + view.script_vm_bytes + view.library_bytes +
+                      view.library_vm_bytes;
 }
 
 }  // namespace redraft::replica

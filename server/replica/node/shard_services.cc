@@ -42,6 +42,14 @@ struct ShardServices::CountReceivers {
   void fields(auto& codec) { codec(channel, sharded); }
 };
 
+// For the home shard. The result is its present CountsVersion, and the changes since `copied`.
+struct ShardServices::CopySubscribers {
+  static constexpr RequestId kId{ShardChannel::kPublish, 2};
+  CountsVersion copied;
+
+  void fields(auto& codec) { codec(copied); }
+};
+
 ShardServices::ShardServices(Node& node)
     : node_(node),
       calls_(node.control_plane().calls()),
@@ -53,6 +61,7 @@ ShardServices::ShardServices(Node& node)
   node.shard_network().listen(ShardChannel::kPublish,
                               [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
   calls_.handle(this, &ShardServices::count_receivers);
+  calls_.handle(this, &ShardServices::send_subscribers);
   node.clients().reach_other_shards(*this);
 }
 
@@ -73,6 +82,10 @@ bool ShardServices::all_shards_have(Feature feature) const {
 }
 
 void ShardServices::turn() {
+  if (home_counts_.version != 0 && (!several() || calls_.shard().self == calls_.network().home())) {
+    node_.clients().script_inputs().home().clear();
+    home_counts_ = {};
+  }
   // A copy of the home shard has an old catalog, which must not be on its way when the copy is reattached.
   if (!node_.control_plane().map().copied()) catalog_.turn();
   remote_scans_.turn();
@@ -91,6 +104,8 @@ void ShardServices::turn() {
 }
 
 void ShardServices::tick() {
+  // This copy serves the scripts that cannot wait for a new one, such as the parts of a cross-shard transaction.
+  if (several() && calls_.leads() && !calls_.leads_home()) copy_home_subscribers([] {});
   ControlPlane& control_plane = node_.control_plane();
   if (!several() || !control_plane.map().attached() || node_.group().removed()) return;
   control_plane.reports().sample();
@@ -201,6 +216,34 @@ bool ShardServices::count_home_receivers(std::string_view channel, bool sharded,
 
 void ShardServices::count_receivers(const CountReceivers& request, const ShardCalls::Answer& answer) {
   answer(CallReply::done(store::encode(node_.clients().pubsub().receivers(request.channel, request.sharded))));
+}
+
+bool ShardServices::copy_home_subscribers(std::function<void()> finish) {
+  if (!node_.group().supports(Feature::kScriptInputs) || calls_.now_us() < copy_home_at_us_) return false;
+  const auto answered = [this, asked = home_counts_, then = std::move(finish)](const CallReply& reply) {
+    const auto result = reply.result<std::pair<CountsVersion, std::string>>();
+    copy_home_at_us_ = result ? 0 : calls_.now_us() + kReceiverCountPause_us;
+    // Calls overlap, so a response may be older than the copy.
+    const bool is_same_leader = result && result->first.leader == home_counts_.leader;
+    if (is_same_leader ? result->first.version > home_counts_.version : result && asked.leader == home_counts_.leader) {
+      CountHistory& copy = node_.clients().script_inputs().home();
+      const bool is_whole = store::read_count_changes(result->second, node_.group().state().breather(),
+                                                      std::bind_front(&CountHistory::clear, &copy),
+                                                      std::bind_front(&CountHistory::set, &copy));
+      home_counts_ = is_whole ? result->first : CountsVersion{};
+    }
+    then();
+  };
+  calls_.repeat({ShardCalls::kHome, CopySubscribers{home_counts_}, kReceiverCountWait_us}, answered);
+  return true;
+}
+
+void ShardServices::send_subscribers(const CopySubscribers& request, const ShardCalls::Answer& answer) {
+  if (node_.clients().awaits_subscribers()) return answer(CallReply::retry());
+  const CountHistory& history = node_.clients().pubsub().history();
+  const CountsVersion present{store::encode(to_hex(node_.cluster()), calls_.term()), history.version()};
+  const std::uint64_t copied = request.copied.leader == present.leader ? request.copied.version : 0;
+  answer(CallReply::done(store::encode(present, history.changes_since(copied, node_.group().state().breather()))));
 }
 
 bool ShardServices::receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "server/replica/clients/client_layer.h"
@@ -47,6 +48,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   void publish(std::string_view channel, std::string_view message, bool sharded, bool applied) override;
   bool count_home_receivers(std::string_view channel, bool sharded,
                             std::function<void(std::uint64_t count)> finish) override;
+  bool copy_home_subscribers(std::function<void()> finish) override;
   bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) override;
 
   // Returns true if the cluster has other shards.
@@ -57,8 +59,16 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
 
  private:
   struct CountReceivers;
+  struct CopySubscribers;
+  struct CountsVersion {
+    std::string leader;         // identifies a group and one of its terms
+    std::uint64_t version = 0;  // of that leader's CountHistory
+
+    void fields(auto& codec) { codec(leader, version); }
+  };
 
   void count_receivers(const CountReceivers& request, const ShardCalls::Answer& answer);
+  void send_subscribers(const CopySubscribers& request, const ShardCalls::Answer& answer);
   void check_settings();
   void relay(std::string_view batch, std::span<const std::uint64_t> nodes);
 
@@ -87,6 +97,8 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   std::uint64_t led_term_ = 0;              // the latest term in which this node was the leader
   std::uint64_t older_shard_until_us_ = 0;  // until then, a follower assumes that a shard is below feature level 4
   std::uint64_t ask_home_at_us_ = 0;        // the end of the pause after the home shard has not counted its receivers
+  std::uint64_t copy_home_at_us_ = 0;       // the same for `copy_home_subscribers`
+  CountsVersion home_counts_;               // of this node's copy of the home shard's subscriber counts
 };
 
 }  // namespace redraft::replica

@@ -40,8 +40,9 @@ struct PeerStatus {
   std::uint64_t snapshot_s = 0;     // when the newest snapshot was written, as Unix time
   std::uint64_t commit_p50_us = 0;  // percentiles of the commit latency in the last few seconds
   std::uint64_t commit_p99_us = 0;
-  std::uint64_t drained = 0;   // 1 after CLUSTER DRAIN
-  std::uint64_t impaired = 0;  // 1 while the node is stopping, halted or being repaired, or its disk is full
+  std::uint64_t drained = 0;              // 1 after CLUSTER DRAIN
+  std::uint64_t impaired = 0;             // 1 while the node is stopping, halted or being repaired, or its disk is full
+  std::uint64_t script_memory_bytes = 0;  // what one script may take on this node
 };
 
 // Encodes up to eight characters as one field.
@@ -68,7 +69,7 @@ inline constexpr auto kStatusFields =
                    &PeerStatus::tls_port,        &PeerStatus::blank,         &PeerStatus::leader_priority,
                    &PeerStatus::version,         &PeerStatus::commit,        &PeerStatus::http_port,
                    &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us,
-                   &PeerStatus::drained,         &PeerStatus::impaired});
+                   &PeerStatus::drained,         &PeerStatus::impaired,      &PeerStatus::script_memory_bytes});
 // The first release has this many status fields and ignores a longer status.
 inline constexpr std::size_t kFirstStatusFields = 3;
 

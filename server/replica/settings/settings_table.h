@@ -59,6 +59,11 @@ struct Directive {
   std::string_view search_record = {};
 
   [[nodiscard]] bool is(Flag flag) const { return (flags & flag) != 0; }
+  // A limit whose default is -1, below its minimum, is chosen by the server. Earlier releases use their own default
+  // then.
+  [[nodiscard]] bool is_automatic(std::string_view value) const {
+    return value == "-1" && text == value && minimum > 0;
+  }
   // Returns the name of a cluster setting in the store and in the log.
   [[nodiscard]] std::string_view stored_name() const { return search_record.empty() ? name : search_record; }
 };

@@ -315,6 +315,7 @@ Result<std::string> plain_text(const Directive& directive, const std::string& wo
 Result<std::string> canonical_text(const Directive& directive, Words words, std::string_view before) {
   if (words.empty()) return wrong("wrong number of arguments");
   if (words.size() > 1 && !directive.is(Directive::kMultiArgument)) return wrong("wrong number of arguments");
+  if (directive.is_automatic(words[0])) return words[0];
   switch (directive.type) {
     case Type::kBool:
       return boolean(words[0]);

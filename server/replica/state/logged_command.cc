@@ -75,6 +75,8 @@ std::string_view logged_name(CommandId id) {
       return "(fragment)";
     case CommandId::kProxySession:
       return "(proxy session)";
+    case CommandId::kScriptInputs:
+      return "(script inputs)";
     case CommandId::kEvict:
       return "(eviction)";
     case CommandId::kUnblockWaiter:

@@ -1,4 +1,5 @@
 #include "server/replica/state/state_machine.h"
+#include "server/commands/script_inputs.h"
 #include "server/replica/state/applied_acl.h"
 
 #include <algorithm>
@@ -221,6 +222,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     case CommandId::kGrantMemory:
       commands::grant_memory(context);
       break;
+    case CommandId::kScriptInputs:
+      commands::change_script_inputs(context);
+      break;
     case CommandId::kPopulate:
       commands::populate(context);
       break;
@@ -263,7 +267,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
 
 void StateMachine::run_unchecked(commands::Context& context, CommandId id, Ran& ran) {
   if (id != CommandId::kTransaction) return execute_for_client(context, id, ran);
-  run_transaction(context);
+  if (!run_transaction(context)) ran.refused = true;
   ran.selected = context.db;
 }
 
@@ -283,7 +287,9 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
       return context.reply.error(why);
     }
   }
-  if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
+  if (commands::is_script_call(id) && needs_undo_log(context)) {
+    ran.refused = !run_undoably(context, false, commands::execute);
+  } else if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
     commands::run_refunding(context, commands::execute);
   } else {
     commands::execute(context);

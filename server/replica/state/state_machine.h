@@ -82,8 +82,9 @@ class StateMachine {
 
   // Returns a context for running a read against the state as currently applied.
   [[nodiscard]] commands::Context context(resp::Writer& reply, Random& random);
-  // Runs EXEC. Afterwards `context.db` is the database that the transaction left selected.
-  void run_transaction(commands::Context& context);
+  // Runs EXEC. Afterwards `context.db` is the database that the transaction left selected. Returns false if the
+  // transaction was undone.
+  bool run_transaction(commands::Context& context);
   // Runs a client's command or transaction without checking that this shard serves its keys.
   void run_unchecked(commands::Context& context, commands::CommandId id, Ran& ran);
   // Takes the place of `run_unchecked` while the memory budget is overdrawn.
@@ -156,7 +157,7 @@ class StateMachine {
   void execute_in_session(const Applied& command, const SessionMark& mark, resp::Writer& reply, Ran& ran);
   void end_session(commands::Context& context);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
-  void run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
+  bool run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
   void run_change_for_all(commands::Context& context, const commands::Command& command, Arguments arguments);
   bool refuse_queued(commands::Context& context, const commands::Command& command, Arguments arguments);

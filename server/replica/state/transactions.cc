@@ -8,6 +8,7 @@
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/replicated.h"
+#include "server/commands/scripts.h"
 #include "server/commands/search/access.h"
 #include "server/commands/watch.h"
 #include "server/replica/state/applied_acl.h"
@@ -49,6 +50,13 @@ void bound_reply(commands::Context& context, std::size_t first, std::size_t begi
   if (is_small || reply.size() - first <= bytes_max || begin - first <= bytes_max / 2) return;
   reply.resize(begin);
   context.reply.error(commands::kReplyDropped);
+}
+
+// Redis never refuses a write for lack of memory once EXEC has begun, so the other commands must not run without it.
+void abort_if_out_of_memory(commands::Context& context, std::size_t reply_begin) {
+  const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
+  if (!reply.starts_with("-OOM ") || !context.has(Feature::kAtomicScripts)) return;
+  context.surroundings.abort_request(reply.substr(0, reply.find('\r')));
 }
 
 // A batch from the source of REPLICAOF begins with its starting position in the source's stream and its database.
@@ -140,16 +148,17 @@ store::Change StateMachine::check_watched(const commands::Context& context, std:
   return check.finish();
 }
 
-void StateMachine::run_transaction(commands::Context& context) {
+bool StateMachine::run_transaction(commands::Context& context) {
   const bool lacks_memory = context.arguments.size() == 4 && context.arguments[3] == kLacksMemory;
   ensure(context.arguments.size() == 3 || lacks_memory,
          "a logged transaction has its watched keys and queued commands");
   const bool judged = planted::is(planted::Bug::kWatchAtProposal);
   const store::Change change = judged ? store::Change::kNo : check_watched(context, context.arguments[1]);
-  if (change == store::Change::kYes) return context.reply.null_array();
+  if (change == store::Change::kYes) context.reply.null_array();
   if (change == store::Change::kUnknown) {
-    return context.reply.error("EXECABORT Transaction discarded because of: " + std::string(commands::kWatchLost));
+    context.reply.error("EXECABORT Transaction discarded because of: " + std::string(commands::kWatchLost));
   }
+  if (change != store::Change::kNo) return true;
   // A REPLICAOF batch is applied only if the cluster is at the batch's starting position in the source's stream. It
   // therefore takes effect once, regardless of which node proposed it and how often.
   const std::optional<SourceBatch> batch = batch_of(context.arguments[2]);
@@ -157,16 +166,17 @@ void StateMachine::run_transaction(commands::Context& context) {
                                store_->setting(store::Store::kSourcePosition).value_or("") == batch->from);
   if (!fits) {
     context.reply.null_array();
-    return;
+    return true;
   }
   replicating_ = batch.has_value();
   context.from_source = replicating_ && context.has(Feature::kSourceExemptions);
   commands::MemoryBudget* const budget = commands::net_growth_budget(context);
   const bool is_charged = budget != nullptr && memory_use_of(context.arguments[2], breather_).open_ended;
   const commands::MemoryBudget::ExtraMargin margin(is_charged ? budget : nullptr);
-  run_queued_commands(context, batch ? batch->db : context.db,
-                      lacks_memory || (context.applying && scripts_.lacks_memory(true)));
+  const bool is_kept = run_queued_commands(context, batch ? batch->db : context.db,
+                                           lacks_memory || (context.applying && scripts_.lacks_memory(true)));
   replicating_ = false;
+  return is_kept;
 }
 
 void StateMachine::run_permitted_commands(commands::Context& context, std::uint32_t db) {
@@ -193,15 +203,22 @@ void StateMachine::run_permitted_command(commands::Context& context) {
   bound_reply(context, 0, begin);
 }
 
-void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
+// Returns false if the transaction was undone.
+bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
   CommandReader reader(context.arguments[2]);
   CommandHeader header;
   std::vector<std::string_view> arguments;
   // Count the commands first, because inserting the array header afterwards would have to move all the replies.
   std::size_t count = 0;
   store::Steps steps(breather_);
-  for (; reader.next(header, arguments); ++count) steps.step();
+  bool may_be_ended = memory_budget_.has_extra_margin();
+  for (; reader.next(header, arguments); ++count, steps.step()) may_be_ended |= commands::is_script_call(header.id);
   ensure(!reader.malformed(), "an entry's queued commands are well-formed");
+  // Another shard, or the source of REPLICAOF, may have run its share already.
+  if (may_be_ended && !permitted_ && !replicating_ && needs_undo_log(context)) {
+    return run_undoably(context, true, [&](commands::Context& inner) { run_queued_commands(inner, db, lacks_memory); });
+  }
+  const bool is_surrounded = shard_entries_.defers_waiters() || store_->journal() != nullptr;
   reader = CommandReader(context.arguments[2]);
   const std::size_t first = context.reply.out().size();
   context.reply.array(count);
@@ -222,23 +239,24 @@ void StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     }
     if (refuse_queued(context, *command, arguments)) continue;
     const std::size_t begin = context.reply.out().size();
-    const bool is_surrounded = shard_entries_.defers_waiters();
     context.command = command;
     context.arguments = arguments;
     if (is_surrounded && !context.surroundings.enter_command(context)) break;
     header.number == kForAllNodes ? run_change_for_all(context, *command, arguments)
                                   : run_queued(context, *command, arguments);
     if (is_surrounded) context.surroundings.leave_command(context);
+    if (is_surrounded && command->is(commands::kWrite)) abort_if_out_of_memory(context, begin);
     if (!shard_entries_.rehearses()) {
       replies_.queued_ran(context, *command, arguments, std::string_view(context.reply.out()).substr(begin));
     }
     bound_reply(context, first, begin);
-    if (scripts_.wants_log()) return;  // the whole transaction will run again as a log entry
+    if (scripts_.wants_log()) return true;  // the whole transaction will run again as a log entry
   }
   scripts_.set_entry_lacks_memory(false);
   context.may_block = true;
-  if (!shard_entries_.defers_waiters()) commands::serve_waiters(context);
+  if (!is_surrounded) commands::serve_waiters(context);
   context.db = db;
+  return true;
 }
 
 void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments) {
@@ -257,7 +275,9 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
   }
   context.may_block = false;
   const std::size_t begin = context.reply.out().size();
-  if (memory_budget_.has_extra_margin()) {
+  if (commands::is_script_call(command) && needs_undo_log(context)) {
+    run_undoably(context, false, commands::execute);  // the transaction cannot be undone, but its script can
+  } else if (memory_budget_.has_extra_margin()) {
     commands::execute_charged(context);
   } else if (memory_budget_.refunds_ordinary_writes()) {
     commands::run_refunding(context, commands::execute);

@@ -1,12 +1,12 @@
 #include "server/replica/state/undo_log.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
 #include "base/planted.h"
 #include "server/commands/command_command.h"
-#include "server/commands/effects.h"
 #include "server/commands/memory/nominal_size.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/shard_access.h"
@@ -28,16 +28,69 @@ std::vector<std::uint32_t> written_positions(const commands::Context& context) {
 
 }  // namespace
 
-// A loaded script stays in the cache, as that of an EVAL does.
-bool UndoLog::can_undo(const commands::Command& command) {
-  if (command.changes_subscriptions() || command.id == commands::CommandId::kScriptFlush) return false;
-  const bool has_keys = command.range.first != 0 || command.find_keys != nullptr;
-  return has_keys || !command.is(commands::kWrite);
+commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
+                                 resp::Writer& reply) {
+  return {.store = outer.store,
+          .surroundings = surroundings,
+          .breather = outer.breather,
+          .reply = reply,
+          .random = outer.random,
+          .db = outer.db,
+          .clock_ms = outer.clock_ms,
+          .index = outer.index,
+          .origin = outer.origin,
+          .user = outer.user,
+          .level = outer.level,
+          .applying = true,
+          .budget = outer.budget};
 }
 
-void UndoLog::begin(const commands::Context& context, bool is_rehearsal) {
-  journal_.emplace(store_, is_rehearsal);
-  is_rehearsal_ = is_rehearsal;
+bool run_undoably(commands::Context& context, bool is_transaction, const std::function<void(commands::Context&)>& run) {
+  UndoLog log(context.store, context.surroundings);
+  commands::Context inner = nested_context(context, log, context.reply);
+  inner.command = context.command;
+  inner.arguments = context.arguments;
+  inner.may_block = false;
+  inner.sees_all_shards = context.sees_all_shards;
+  inner.from_source = context.from_source;
+  const std::size_t reply_begin = context.reply.out().size();
+  log.begin(inner, context.sees_all_shards ? UndoLog::Mode::kAllShards : UndoLog::Mode::kOneShard);
+  run(inner);
+  const std::string why = log.active() ? log.script_error(is_transaction) : std::string();
+  if (why.empty()) {
+    log.finish();
+    context.db = inner.db;
+  } else {
+    log.undo();
+    context.reply.out().resize(reply_begin);
+    context.reply.error(why);
+  }
+  if (context.may_block && context.store.waiters().any_ready()) commands::serve_waiters(context);
+  return why.empty();
+}
+
+// A loaded script stays in the cache, as that of an EVAL does.
+bool UndoLog::can_undo(const commands::Command& command, std::uint8_t level) {
+  using commands::CommandId;
+  if (command.changes_subscriptions() || command.id == CommandId::kScriptFlush) return false;
+  if (command.range.first != 0 || command.find_keys != nullptr) return true;
+  if (!has(Feature::kAtomicScripts, level)) return !command.is(commands::kWrite);
+  if (command.is(commands::kWrite)) {
+    return commands::uses_all_keys(command) || (command.categories & commands::kSearchCategory) != 0;
+  }
+  return command.id != CommandId::kConfigSet && command.id != CommandId::kAclSetuser &&
+         command.id != CommandId::kAclDeluser && command.id != CommandId::kAclLoad;
+}
+
+void UndoLog::begin(commands::Context& context, Mode mode) {
+  mode_ = mode;
+  store::Journal::Options options{.is_rehearsal = is_rehearsal(), .is_legacy = !context.has(Feature::kAtomicScripts)};
+  if (options.is_legacy || mode == Mode::kCrossShard) {
+    options.measure = [&context](const store::Key& key) { return commands::nominal_size(context, key); };
+  }
+  journal_.emplace(store_, std::move(options));
+  if (commands::Effects* const replicas = node_.effects()) effects_before_ = replicas->mark();
+  yields_to_ = &context.breather;
   budget_ = context.budget;
   if (budget_ != nullptr) budget_before_ = *budget_;
 }
@@ -63,12 +116,12 @@ bool UndoLog::enter_command(commands::Context& context) {
     return false;
   }
   if (!active()) return true;
-  if (!script_error(false).empty()) return false;
-  if (can_undo(*context.command)) {
-    save_keys(context);
+  if (!script_error(false).empty() || !node_.enter_command(context)) return false;
+  if (can_undo(*context.command, context.level)) {
+    if (journal_->is_legacy()) legacy_save_keys(context);
     return true;
   }
-  if (is_rehearsal_) {
+  if (is_rehearsal()) {
     script_out_of_reach("A transaction across shards has a command that cannot be undone");
     return false;
   }
@@ -76,22 +129,36 @@ bool UndoLog::enter_command(commands::Context& context) {
   return true;
 }
 
-void UndoLog::save_keys(commands::Context& context) {
+void UndoLog::legacy_save_keys(commands::Context& context) {
   using commands::CommandId;
   if (!context.command->is(commands::kWrite)) return;
-  const auto measure = [&context](const store::Key& key) { return commands::nominal_size(context, key); };
   const bool names_database = context.command->id == CommandId::kCopy || context.command->id == CommandId::kMove;
   store::Steps steps(context.breather);
   for (const std::uint32_t position : written_positions(context)) {
     steps.step();
     const std::string_view name = context.arguments[position];
-    journal_->save(context.db, name, measure);
-    for (std::uint32_t db = 0; names_database && db < store_.database_count(); ++db) journal_->save(db, name, measure);
+    journal_->legacy_save(context.db, name);
+    for (std::uint32_t db = 0; names_database && db < store_.database_count(); ++db) journal_->legacy_save(db, name);
   }
 }
 
 void UndoLog::script_out_of_reach(std::string_view why) {
-  if (script_error_.empty()) script_error_ = why;
+  if (mode_ != Mode::kOneShard) abort_request(why);
+}
+
+void UndoLog::abort_request(std::string_view error) {
+  if (script_error_.empty()) script_error_ = error;
+}
+
+void UndoLog::repeat_input(std::string& reply) {
+  if (is_rehearsal()) {
+    recorded_inputs_.bytes(reply);
+    withheld_bytes_ += reply.size();
+  } else if (replayed_inputs_.more()) {
+    reply = replayed_inputs_.bytes();
+  } else {
+    node_.repeat_input(reply);
+  }
 }
 
 std::string UndoLog::script_error(bool in_transaction) const {
@@ -112,16 +179,19 @@ std::uint64_t UndoLog::own_growth(commands::Context& context) const {
   return after - std::min(after, before);
 }
 
-// A Redis replica may have been sent the commands already, so it gets the restored values in the same transaction.
 void UndoLog::undo() {
   ensure(active(), "only a request whose changes are all known is undone");
-  if (commands::Effects* const replicas = effects(); replicas != nullptr && replicas->watching()) {
+  if (!journal_->is_legacy()) {
+    if (commands::Effects* const replicas = node_.effects()) replicas->roll_back(effects_before_);
+  } else if (commands::Effects* const replicas = effects(); replicas != nullptr && replicas->watching()) {
+    // An eviction may have flushed the effects, so a Redis replica gets the restored values after them.
     journal_->for_each_key(
         [&](std::uint32_t db, std::string_view name, std::uint64_t /*bytes*/) { replicas->key_changed(db, name); });
   }
   journal_->undo();
+  if (commands::Effects* const replicas = node_.effects()) replicas->put_changed_values();
   journal_.reset();
-  held_ = {};
+  held_.clear();
   if (budget_ != nullptr) *budget_ = budget_before_;
 }
 
@@ -129,12 +199,23 @@ void UndoLog::undo() {
 
 void UndoLog::finish() {
   journal_.reset();
-  const std::string held = held_.take();
-  for (store::Decoder from(held); from.more();) {
+  for (store::Encoder& chunk : std::exchange(held_, {})) deliver(chunk.take());
+}
+
+store::Encoder& UndoLog::hold(Held kind, std::string_view name, std::string_view text, std::uint32_t number) {
+  constexpr std::size_t kChunkBytes = std::size_t{1} << 20;
+  if (held_.empty() || held_.back().size() >= kChunkBytes) held_.emplace_back();
+  return held_.back().number(static_cast<std::uint64_t>(kind)).number(number).bytes(name).bytes(text);
+}
+
+void UndoLog::deliver(std::string_view chunk) {
+  store::Steps steps(yields_to_);
+  for (store::Decoder from(chunk); from.more();) {
     const Held kind = from.enumerator(Held::kMessage);
+    const std::uint32_t number = from.number32();
     const std::string_view name = from.bytes();
     const std::string_view text = from.bytes();
-    const std::uint32_t number = from.number32();
+    steps.step(text.size());
     if (kind == Held::kMessage) {
       node_.publish_applied(name, text, number != 0);
     } else if (kind == Held::kEvent) {
@@ -149,31 +230,31 @@ void UndoLog::finish() {
 void UndoLog::notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) {
   if (event == commands::Event::kEvicted && budget_ != nullptr) budget_before_ = *budget_;
   if (!active() || event == commands::Event::kEvicted) return node_.notify(event, name, key, db);
+  withheld_bytes_ += name.size() + key.size();
   if (!node_.wants_events()) return;
-  held_.number(static_cast<std::uint64_t>(Held::kEvent)).bytes(name).bytes(key).number(db);
-  held_.number(static_cast<std::uint64_t>(event));
+  hold(Held::kEvent, name, key, db).number(static_cast<std::uint64_t>(event));
 }
 
 void UndoLog::notify_fields(std::string_view name, std::string_view key, std::uint32_t db,
                             const commands::EventFields& fields) {
   if (!active()) return node_.notify_fields(name, key, db, fields);
-  held_.number(static_cast<std::uint64_t>(Held::kFields)).bytes(name).bytes(key).number(db);
-  held_(fields);
+  hold(Held::kFields, name, key, db)(fields);
 }
 
-// The result is no count of receivers. Scripts do not learn that number, and a transaction counts them itself.
+// The result is no count of receivers. Scripts and transactions count them in their own ways.
 std::uint64_t UndoLog::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
   if (!active()) return node_.publish_applied(channel, message, sharded);
-  held_.number(static_cast<std::uint64_t>(Held::kMessage)).bytes(channel).bytes(message).number(sharded ? 1 : 0);
+  withheld_bytes_ += 2 * (channel.size() + message.size());  // it is copied when it is delivered
+  hold(Held::kMessage, channel, message, sharded ? 1 : 0);
   return 0;
 }
 
 void UndoLog::count_expired_key() {
-  if (!is_rehearsal_) node_.count_expired_key();
+  if (!is_rehearsal()) node_.count_expired_key();
 }
 
 void UndoLog::refused(std::uint32_t db, const commands::Command& command, Arguments arguments) {
-  if (!is_rehearsal_) node_.refused(db, command, arguments);
+  if (!is_rehearsal()) node_.refused(db, command, arguments);
 }
 
 }  // namespace redraft::replica

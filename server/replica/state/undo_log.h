@@ -1,12 +1,15 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/commands/context.h"
+#include "server/commands/effects.h"
 #include "server/commands/memory/memory_budget.h"
 #include "server/store/codec.h"
 #include "server/store/journal.h"
@@ -14,7 +17,20 @@
 
 namespace redraft::replica {
 
-// Lets a shard refuse a request that has already run, for example because a script has reached for a key of another
+// Returns a context for the same entry and client, with other surroundings and another writer.
+[[nodiscard]] commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
+                                               resp::Writer& reply);
+
+// Calls `run` with a context that has an UndoLog. Returns false if the request was undone and has an error as its
+// reply. Serves blocked clients afterwards, unless `context` is that of a command inside a transaction.
+bool run_undoably(commands::Context& context, bool is_transaction, const std::function<void(commands::Context&)>& run);
+
+// Returns true if a script, or a transaction that the server may end, must be run by `run_undoably`.
+[[nodiscard]] inline bool needs_undo_log(const commands::Context& context) {
+  return context.applying && context.has(Feature::kAtomicScripts) && context.store.journal() == nullptr;
+}
+
+// Lets a request be refused after it has begun to run, because it has reached a limit or a key of another
 // shard. The request must run with this object as its Surroundings, and serve no blocked clients. Between `begin` and
 // `undo` or `finish`, its changes are journaled, and its events and messages are held back.
 class UndoLog : public commands::Surroundings {
@@ -24,14 +40,23 @@ class UndoLog : public commands::Surroundings {
   UndoLog(store::Store& store, commands::Surroundings& node) : store_(store), node_(node) {}
 
   // Returns false for a command whose effects cannot be undone. The log finishes when one runs.
-  [[nodiscard]] static bool can_undo(const commands::Command& command);
+  [[nodiscard]] static bool can_undo(const commands::Command& command, std::uint8_t level);
 
-  // A rehearsal must end with `undo`, and only the store sees that it has run.
-  void begin(const commands::Context& context, bool is_rehearsal = false);
+  enum class Mode : std::uint8_t {
+    kOneShard,    // as in Redis Cluster, a script may catch the error for a key of another shard
+    kAllShards,   // such a key undoes the request
+    kCrossShard,  // as kAllShards, and the log measures the keys for `own_growth`
+    kRehearsal,   // it must end with `undo`, and only the store sees that it has run
+  };
+  // `context` must outlive the request.
+  void begin(commands::Context& context, Mode mode);
+  // Returns what `repeat_input` has seen in a rehearsal. The real run gets it through `replay_inputs`.
+  [[nodiscard]] std::string take_inputs() { return recorded_inputs_.take(); }
+  void replay_inputs(std::string_view inputs) { replayed_inputs_ = store::Decoder(inputs); }
   // Lets scripts use only the keys and slots of this lock, which must outlive the request.
   void confine_to(const store::Lock& lock) { confinement_ = &lock; }
   [[nodiscard]] bool active() const { return journal_.has_value(); }
-  // Returns the error reply, without its leading '-', if a script could not continue on this shard.
+  // Returns the error reply, without its leading '-', if the request must be undone.
   [[nodiscard]] std::string script_error(bool in_transaction) const;
   // The next two functions require `active`. `own_growth` counts the nominal bytes that this shard's keys have gained.
   [[nodiscard]] std::uint64_t own_growth(commands::Context& context) const;
@@ -57,10 +82,14 @@ class UndoLog : public commands::Surroundings {
   }
   void refused(std::uint32_t db, const commands::Command& command, Arguments arguments) override;
   commands::ScriptHost* script_host() override { return node_.script_host(); }
-  commands::Effects* effects() override { return is_rehearsal_ ? nullptr : node_.effects(); }
+  commands::Effects* effects() override { return is_rehearsal() ? nullptr : node_.effects(); }
   search::Indexes* indexes() override { return node_.indexes(); }
   [[nodiscard]] bool enter_command(commands::Context& context) override;
   void script_out_of_reach(std::string_view why) override;
+  void leave_command(commands::Context& context) override { node_.leave_command(context); }
+  void abort_request(std::string_view error) override;
+  [[nodiscard]] std::uint64_t withheld_bytes() const override { return withheld_bytes_; }
+  void repeat_input(std::string& reply) override;
 
  protected:
   store::Store& store_;
@@ -69,15 +98,23 @@ class UndoLog : public commands::Surroundings {
   enum class Held : std::uint8_t { kEvent, kFields, kMessage };
 
   [[nodiscard]] bool stays_confined(const commands::Context& context) const;
-  void save_keys(commands::Context& context);
+  store::Encoder& hold(Held kind, std::string_view name, std::string_view text, std::uint32_t number);
+  void deliver(std::string_view chunk);
+  void legacy_save_keys(commands::Context& context);
+  [[nodiscard]] bool is_rehearsal() const { return mode_ == Mode::kRehearsal; }
 
   commands::Surroundings& node_;
   std::optional<store::Journal> journal_;
-  bool is_rehearsal_ = false;
+  Mode mode_ = Mode::kAllShards;
+  store::Breather* yields_to_ = nullptr;
   const store::Lock* confinement_ = nullptr;
   commands::MemoryBudget* budget_ = nullptr;
   commands::MemoryBudget budget_before_;
-  store::Encoder held_;  // the events and messages, each after its Held
+  commands::Effects::Mark effects_before_;
+  std::vector<store::Encoder> held_;  // the events and messages, in chunks
+  std::uint64_t withheld_bytes_ = 0;
+  store::Encoder recorded_inputs_;
+  store::Decoder replayed_inputs_{std::string_view()};
   std::string script_error_;
 };
 

@@ -18,6 +18,11 @@ Subscriptions::Names& names_in(Subscriptions& subscriptions, PubSub::Kind kind) 
   return subscriptions.shard_channels;
 }
 
+std::string count_key(PubSub::Kind kind, std::string_view name) {
+  if (kind == PubSub::Kind::kPattern) return store::kPatternPrefix + std::string(name);
+  return (kind == PubSub::Kind::kChannel ? store::kChannelPrefix : store::kShardChannelPrefix) + std::string(name);
+}
+
 }  // namespace
 
 PubSub::Listeners& PubSub::listeners(Kind kind) {
@@ -31,7 +36,9 @@ const PubSub::Listeners& PubSub::listeners(Kind kind) const {
 bool PubSub::subscribe(Session& session, Kind kind, std::string_view name) {
   if (session.subscriptions == nullptr) session.subscriptions = std::make_unique<Subscriptions>();
   if (!names_in(*session.subscriptions, kind).emplace(name).second) return false;
-  listeners(kind)[std::string(name)].emplace(session.id(), &session);
+  auto& sessions = listeners(kind)[std::string(name)];
+  sessions.emplace(session.id(), &session);
+  history_.set(count_key(kind, name), sessions.size());
   memory_ += memory_of(name);
   return true;
 }
@@ -44,6 +51,7 @@ bool PubSub::unsubscribe(Session& session, Kind kind, std::string_view name) {
   Listeners& all = listeners(kind);
   const auto found = all.find(name);
   found->second.erase(session.id());
+  history_.set(count_key(kind, name), found->second.size());
   if (found->second.empty()) all.erase(found);
   memory_ -= memory_of(name);
   names.erase(known);  // `name` may be a view of it

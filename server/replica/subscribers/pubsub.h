@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/replica/subscribers/count_history.h"
 #include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
@@ -44,6 +45,7 @@ class PubSub {
   [[nodiscard]] bool any() const { return !channels_.empty() || !patterns_.empty() || !shard_channels_.empty(); }
   [[nodiscard]] bool listens(Kind kind) const { return !listeners(kind).empty(); }
   [[nodiscard]] std::size_t pattern_count() const { return patterns_.size(); }
+  [[nodiscard]] const CountHistory& history() const { return history_; }
 
   // Estimates the bytes that one subscription takes, and that all subscriptions on this node take.
   [[nodiscard]] static std::uint64_t memory_of(std::string_view name) { return 2 * name.size() + 200; }
@@ -67,6 +69,7 @@ class PubSub {
   Listeners channels_;
   Listeners patterns_;
   Listeners shard_channels_;
+  CountHistory history_;
   std::uint64_t memory_ = 0;
 };
 

@@ -79,7 +79,7 @@ class Levels(unittest.TestCase):
     def check_defaults(self, cluster):
         """Checks that this version's defaults replace those of the release that bootstrapped the cluster."""
         with cluster.connect() as leader:
-            wait_for(lambda: leader.ask("CONFIG", "GET", "script-steps-max")[1] == b"300000000", "the new default")
+            wait_for(lambda: leader.ask("CONFIG", "GET", "script-steps-max")[1] == b"-1", "the new default")
         cluster.wait_equal()
         for node in cluster.nodes:
             with node.connect() as connection:

@@ -33,6 +33,9 @@ class OtherShards {
   // Returns false, and does nothing, if that leader cannot be asked now.
   virtual bool count_home_receivers(std::string_view channel, bool sharded,
                                     std::function<void(std::uint64_t count)> finish) = 0;
+  // Updates this leader's copy of the home shard's subscriber counts, and later calls `finish`, also if that has
+  // failed. Returns false, and does nothing, if the home shard's leader cannot be asked now.
+  virtual bool copy_home_subscribers(std::function<void()> finish) = 0;
   // Returns true if this relay frame from another member carries messages between shards, and consumes it.
   virtual bool receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) = 0;
 };

@@ -9,6 +9,7 @@
 #include "server/commands/scripts.h"
 #include "server/commands/shards/script_trial.h"
 #include "server/commands/shards/shard_access.h"
+#include "server/replica/clients/script_input_source.h"
 #include "server/replica/state/shards/map_records.h"
 
 namespace redraft::replica {
@@ -43,7 +44,9 @@ std::optional<bool> ProxyLimits::check(Session& session, const commands::Command
     const bool holds = hold_for_receivers(session, arguments[1], command.id == commands::CommandId::kSpublish);
     return holds ? std::optional(false) : std::nullopt;
   }
-  if (commands::is_script_call(command)) return check_script(session, command, arguments);
+  if (commands::is_script_call(command)) {
+    return hold_for_subscribers(session, command, arguments) ? false : check_script(session, command, arguments);
+  }
   const std::string_view why = local_error(session, command, arguments);
   return why.empty() ? std::nullopt : std::optional(refusals_.refuse(session, &command, why));
 }
@@ -100,6 +103,22 @@ std::string_view ProxyLimits::local_error(const Session& session, const commands
   const bool reaches_others = reach == Reach::kEveryLeader || (counts_subscribers && !is_home());
   return session.transaction.open && reaches_others && !command.is(commands::kNoMulti) ? kNotQueuedForAllError
                                                                                        : std::string_view();
+}
+
+// A script computes its channels, so it needs all counts. One copy serves all requests that have arrived before it.
+bool ProxyLimits::hold_for_subscribers(Session& session, const commands::Command& command, Arguments arguments) {
+  ProxyLink* const link = session.proxy.link.get();
+  const std::uint64_t request_begin = session.traffic.bytes_in() - session.input.size();
+  if (link == nullptr || request_begin + session.parser.consumed() <= link->counted_input || is_home()) return false;
+  if (!script_may_count_subscribers(group_, command, arguments)) return false;
+  const auto finish = [this, id = session.id(), number = session.command_number] {
+    Session* const caller = sessions_.find(id);
+    if (caller != nullptr && caller->command_number < number) ready_.resume(*caller, Hold::kShards);
+  };
+  if (!other_shards_->copy_home_subscribers(finish)) return false;
+  link->counted_input = session.traffic.bytes_in();
+  session.hold(Hold::kShards);
+  return true;
 }
 
 // Proxied clients subscribe at the home shard, but a transaction runs on the shard of its keys.

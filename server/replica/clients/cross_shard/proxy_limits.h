@@ -14,7 +14,7 @@ namespace redraft::replica {
 
 // Keeps this shard from answering a proxied client as if it were the whole cluster. The class refuses the scripts and
 // node-local commands that would see only this shard. It also finds the keys that a script deletes on other shards, and
-// completes the count of a PUBLISH in a transaction.
+// completes the count of a PUBLISH in a transaction or script.
 class ProxyLimits {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -41,6 +41,7 @@ class ProxyLimits {
   [[nodiscard]] std::string_view local_error(const Session& session, const commands::Command& command,
                                              Arguments arguments) const;
   [[nodiscard]] bool hold_for_receivers(Session& session, std::string_view channel, bool sharded);
+  [[nodiscard]] bool hold_for_subscribers(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool is_home() const;
 
   Group& group_;

@@ -66,7 +66,8 @@ RequestConditions::RequestConditions(const Session& session, const Command& comm
     shares_.try_emplace(shard);
     if (!plan.split) continue;
     add_queued(plan.split->commands_of(shard), session.db, shard, state);
-    if (share.slots.empty() || shard == state.store()->shards().self) continue;
+    may_lack_memory_ = may_grow_ && state.memory_budget().limit().bytes != 0 && state.has(Feature::kAtomicScripts);
+    if ((share.slots.empty() && !may_lack_memory_) || shard == state.store()->shards().self) continue;
     PartWork work{.db = session.db, .commands = std::string(plan.split->commands_of(shard))};
     work.extension.given = true;
     const std::uint32_t user = session.login.user_id;
@@ -181,7 +182,7 @@ bool RequestConditions::rejects_scripts(const CrossShardPlan& plan, const Attemp
 
 void RequestConditions::complete(CommitPlan& commit, const Attempts::Attempt& attempt) const {
   const bool gathers = commit.form == CommitPlan::Form::kGather || commit.form == CommitPlan::Form::kMixed;
-  commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_};
+  commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_ || may_lack_memory_};
   for (const auto& [shard, part] : attempt.parts) {
     const Consent& consent = part.answer->consent;
     if (!consent.given) continue;

@@ -52,7 +52,8 @@ class RequestConditions {
   ShardId id_shard_ = store::kNoShard;
   bool is_transaction_ = false;
   bool has_script_ = false;
-  bool may_grow_ = false;  // by an amount that is not known in advance, and that maxmemory limits
+  bool may_lack_memory_ = false;  // a command of a split part may get -OOM, so the parts are rehearsed
+  bool may_grow_ = false;         // by an amount that is not known in advance, and that maxmemory limits
   std::map<ShardId, Share> shares_;
 };
 

@@ -11,6 +11,7 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/replica/clients/script_input_source.h"
 
 namespace redraft::replica {
 namespace {
@@ -323,6 +324,10 @@ bool ProxiedClients::may_hold() const {
   return now_.monotonic_us < term_began_us_ + kReturnMax_us;
 }
 
+bool ProxiedClients::awaits_subscribers() const {
+  return may_hold() && now_.monotonic_us < std::max(term_began_us_ + kReturnMin_us, last_return_us_ + kReturnPause_us);
+}
+
 // Holds commands briefly after a leader change. Clients that were blocked on the previous leader must block again in
 // their old order, and before any other proxied client accesses the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
@@ -340,7 +345,7 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
   if (!may_hold()) return false;
   const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
   std::uint64_t until_us = last_return_us_ + (returned_pops_ < expected_pops_ ? kMissingPopPause_us : kReturnPause_us);
-  if (concerns_other_connections(command, arguments)) {
+  if (concerns_other_connections(command, arguments) || script_may_count_subscribers(group_, command, arguments)) {
     until_us = std::max(until_us, term_began_us_ + kReturnMin_us);
   } else if (rank == kUnranked) {
     const bool touches_data = command.where == commands::Where::kLeader || command.id == commands::CommandId::kExec;

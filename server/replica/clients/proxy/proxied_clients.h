@@ -41,6 +41,8 @@ class ProxiedClients {
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);
   // Returns false if `hold` holds no command at this time.
   [[nodiscard]] bool may_hold() const;
+  // Returns true while proxied subscribers may still be moving to this new leader.
+  [[nodiscard]] bool awaits_subscribers() const;
 
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
   // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,

@@ -49,19 +49,23 @@ std::span<const std::string_view> script_for_log(StateMachine& state, const comm
   const std::string_view body = commands::body_for_log(command, arguments, *state.store(), state.scripts());
   if (body.empty()) return arguments;
   replaced.assign(arguments.begin(), arguments.end());
-  replaced[0] = "eval";
+  id = command.is(commands::kReadonly) ? commands::CommandId::kEvalRo : commands::CommandId::kEval;
+  replaced[0] = commands::find_command(id)->name;
   replaced[1] = body;
-  id = commands::CommandId::kEval;
   return replaced;
 }
 
-bool must_replicate_script(Group& group, const Session& session, const commands::Command& command,
-                           std::span<const std::string_view> arguments) {
-  const bool has_body = command.id == commands::CommandId::kEval || command.id == commands::CommandId::kEvalRo;
-  if (!has_body || !session.proxy.active || !group.leading() || !group.takes_writes()) return false;
+std::optional<std::string_view> script_to_replicate(Group& group, const Session& session,
+                                                    const commands::Command& command,
+                                                    std::span<const std::string_view> arguments) {
+  if (!session.proxy.active || !group.leading() || !group.takes_writes()) return std::nullopt;
   StateMachine& state = group.state();
-  return group.supports(Feature::kCachedProxyScripts) && Pipeline::fits(encoded_size({}, arguments)) &&
-         state.store()->scripts().body(state.scripts().digest_of(arguments[1])) == nullptr;
+  const bool has_body = command.id == commands::CommandId::kEval || command.id == commands::CommandId::kEvalRo;
+  const std::string_view body =
+      has_body ? arguments[1] : commands::body_for_log(command, arguments, *state.store(), state.scripts());
+  const bool is_new =
+      has_body ? state.store()->scripts().body(state.scripts().digest_of(body)) == nullptr : !body.empty();
+  return is_new && group.supports(Feature::kCachedProxyScripts) ? std::optional(body) : std::nullopt;
 }
 
 void replicate_script(Group& group, std::string_view body) {

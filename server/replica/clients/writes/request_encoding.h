@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -77,9 +78,10 @@ void keep_command(Host& host, Session& session, Pending& pending, const CommandH
                                                                std::vector<std::string_view>& replaced);
 
 class Group;
-// Returns true if a proxied client's EVAL or EVAL_RO has a script that the replicated cache lacks and can take now.
-[[nodiscard]] bool must_replicate_script(Group& group, const Session& session, const commands::Command& command,
-                                         std::span<const std::string_view> arguments);
+// Returns the script that a proxied client calls, if the replicated cache lacks it. `replicate_script` adds it there.
+[[nodiscard]] std::optional<std::string_view> script_to_replicate(Group& group, const Session& session,
+                                                                  const commands::Command& command,
+                                                                  std::span<const std::string_view> arguments);
 void replicate_script(Group& group, std::string_view body);
 
 }  // namespace redraft::replica

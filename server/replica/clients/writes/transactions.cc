@@ -147,7 +147,11 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   transaction.writes =
       transaction.writes || command.is(commands::kWrite) || publishes || commands::changes_scripts(command);
   if (script) {
-    if (must_replicate_script(group_, session, command, arguments)) replicate_script(group_, arguments[1]);
+    transaction.calls_script = true;
+    if (const auto body = script_to_replicate(group_, session, command, arguments)) {
+      replicate_script(group_, *body);
+      transaction.new_script = true;
+    }
     transaction.needs_memory = transaction.needs_memory ||
                                commands::script_needs_memory(command, arguments, *state_.store(), state_.scripts());
     const commands::ScriptPath path = commands::script_path(command, arguments, *state_.store(), state_.scripts());
@@ -203,8 +207,11 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
     if (transaction.scripts) group_.make_room();
     const std::size_t count = transaction.scripts && group_.lacks_memory() ? 4 : 3;
     if (!writes_.propose(session, CommandId::kTransaction, command, std::span(arguments).first(count))) return false;
+  } else if (transaction.new_script && !session.pending.empty()) {  // only the oldest request can wait for a log entry
+    session.hold(Hold::kOrder);
+    return false;
   } else {
-    reads_.add(session, command, std::span(arguments).first(3), tries);
+    reads_.add(session, command, std::span(arguments).first(3), tries, /*awaits_entry=*/transaction.new_script);
   }
   // Later requests must see the database, user, protocol and subscriptions that the transaction sets.
   if (transaction.changes_session && !session.pending.empty()) session.hold(Hold::kOrder);

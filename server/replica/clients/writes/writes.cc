@@ -123,6 +123,9 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
       group_.grant_memory(demand.bytes);
     }
   }
+  if (id == CommandId::kTransaction ? session.transaction.calls_script : commands::is_script_call(id)) {
+    group_.log_script_inputs();
+  }
   output_.count(session, command);
   Pending pending{
       .kind = Pending::Kind::kWrite, .silent = session.silent, .command = &command, .number = header.number};
@@ -226,6 +229,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   --session.writes.undecided;
   head.round = 0;
   group_.grant_memory(0);
+  group_.log_script_inputs();
   head.batch = proposer_.log(header, logged, &session);
   if (group_.limits_memory()) group_.reserve_memory(head.batch, {.open_ended_bytes = head.size, .open_ended = 1});
   ++session.writes.pending;

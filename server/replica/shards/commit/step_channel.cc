@@ -118,6 +118,7 @@ std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int
 bool StepChannel::log(const ShardStep& step, std::uint64_t delay_us) {
   ensure(step.type <= ShardStep::Type::kDone, "only a step that every node can apply is logged");
   if (!group_.leading() || !group_.takes_writes()) return false;
+  if (step.type == ShardStep::Type::kLock && !step.slots.empty()) group_.log_script_inputs();  // for a rehearsal
   const std::string encoded = store::encode(step);
   const std::array<std::string_view, 2> arguments{step.name(), encoded};
   group_.log_deferred({.id = commands::CommandId::kShardStep}, arguments, delay_us);

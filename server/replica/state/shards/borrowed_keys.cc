@@ -173,7 +173,7 @@ void BorrowedKeys::delay_expiry(std::uint32_t db, std::string_view name, std::in
 // ---- Undoing
 
 void BorrowedKeys::keep_undo_log(commands::Context& context) {
-  begin(context);
+  begin(context, Mode::kCrossShard);
   store::Steps steps(breather_);
   for (auto& [name, databases] : uses_) {
     steps.step();

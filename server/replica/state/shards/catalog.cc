@@ -105,6 +105,7 @@ Catalog Catalog::of(const store::Store& store, CatalogVersion version, bool with
     if (!belongs_to_catalog(directive)) continue;
     const std::optional<std::string> value = store.setting(directive.stored_name());
     if (!value && !directive.search_record.empty()) continue;
+    if (directive.is_automatic(value.value_or(std::string(directive.text)))) continue;  // older shards would refuse it
     // A cluster that an earlier release has created lacks the newer settings, and uses their defaults.
     catalog.settings.emplace_back(directive.stored_name(), value.value_or(std::string(directive.text)));
   }
@@ -132,11 +133,15 @@ Result<Catalog> Catalog::receive(std::string_view bytes, const store::Store& sto
     if (!is_catalog_setting(name, value)) return Error{ErrorCode::kInvalid, "ERR Invalid value of " + name};
   }
   // The records that the catalog lacks were removed, or are from before this group joined.
+  const auto add_missing = [&settings = catalog->settings](std::string_view name, std::string_view value) {
+    const auto has_name = [name](const auto& setting) { return setting.first == name; };
+    if (std::ranges::none_of(settings, has_name)) settings.emplace_back(name, value);
+  };
   for (const std::string& shared : shared_record_names()) {
-    const auto has_name = [&shared](const auto& setting) { return setting.first == shared; };
-    if (!store.setting(shared).value_or("").empty() && std::ranges::none_of(catalog->settings, has_name)) {
-      catalog->settings.emplace_back(shared, "");
-    }
+    if (!store.setting(shared).value_or("").empty()) add_missing(shared, "");
+  }
+  for (const Directive& directive : all_directives()) {
+    if (directive.is_automatic(directive.text)) add_missing(directive.name, directive.text);
   }
   const Status valid = check_catalog_users(catalog_user_changes(store, *catalog), commands::kNewestLevel);
   if (!valid) return valid.error();

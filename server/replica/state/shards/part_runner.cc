@@ -10,23 +10,6 @@
 
 namespace redraft::replica {
 
-commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
-                                 resp::Writer& reply) {
-  return {.store = outer.store,
-          .surroundings = surroundings,
-          .breather = outer.breather,
-          .reply = reply,
-          .random = outer.random,
-          .db = outer.db,
-          .clock_ms = outer.clock_ms,
-          .index = outer.index,
-          .origin = outer.origin,
-          .user = outer.user,
-          .level = outer.level,
-          .applying = true,
-          .budget = outer.budget};
-}
-
 PartRunner::PartRunner(StateMachine& state, Replies& node, const commands::Context& outer, bool resp3)
     : state_(state),
       node_(node),

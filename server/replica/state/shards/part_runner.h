@@ -13,10 +13,6 @@ namespace redraft::replica {
 
 class StateMachine;
 
-// Returns a context for the same entry and client, with other surroundings and another writer.
-[[nodiscard]] commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
-                                               resp::Writer& reply);
-
 // Runs one shard's steps of a request in the mixed form, and collects their replies. It serves no blocked clients.
 class PartRunner {
  public:

@@ -137,7 +137,7 @@ bool ShardEntries::commit_split(commands::Context& context, const CommitPlan& pl
     return PartWork{.resp3 = plan.resp3, .db = context.db, .commands = part.data, .drops_indexes = plan.drops_indexes};
   };
   UndoLog log(context.store, replies_);
-  if (plan.extension.undoable) log.begin(context);
+  if (plan.extension.undoable) log.begin(context, UndoLog::Mode::kAllShards);
   replies = run_commands(context, log, work_of(plan.parts.at(plan.id.shard)), ran);
   if (const std::string why = log.active() ? log.script_error(true) : ""; !why.empty()) {
     log.undo();

@@ -143,7 +143,7 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
     const std::string part = step.conditions().value_or(LockConditions()).rehearsal;
     // The decision depends on the present state of the keys, so the part must not find them expired.
     if (step.fetch || !step.probes.empty() || !part.empty()) wanted.clock_ms = context.store.clock_ms();
-    if (!part.empty()) error = rehearse(context, part, wanted);
+    if (!part.empty()) error = rehearse(context, step.id, part, wanted);
     if (!error.empty()) return StepOutcome::kUnacceptable;
   }
   shards().locks.add(step.id, std::move(wanted));
@@ -153,6 +153,7 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
 store::Lock ShardEntries::release(const AttemptId& id) {
   for (const auto& [db, key] : std::exchange(shards().postponed_keys, {}))
     state_.store()->waiters().mark_ready(db, key);
+  state_.store()->script_inputs().rehearsed.erase(id);
   return shards().locks.remove(id);
 }
 
@@ -173,6 +174,7 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
   if (held == nullptr || (held->index != step.index && !planted::is(planted::Bug::kUnlockWithoutIndex))) {
     return StepOutcome::kBusy;
   }
+  const auto rehearsed_inputs = context.store.script_inputs().rehearsed.extract(step.id);
   const store::Lock released = release(step.id);
   raise_token_above(step.token);
   store::MutationObserver* const hidden_observer =
@@ -188,7 +190,13 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
     status = Error{ErrorCode::kCorrupt, "it is malformed"};
   } else if (work->kind == PartWork::Kind::kCommands) {
     UndoLog inactive(context.store, replies_);
+    if (rehearsed_inputs) inactive.replay_inputs(rehearsed_inputs.mapped());
+    // A rehearsed part has fitted into the budget then, and must not fail because other writes have used that since.
+    const bool was_rehearsed = context.has(Feature::kAtomicScripts) && released.clock_ms != 0;
+    const auto credit = static_cast<std::int64_t>(was_rehearsed ? 2 * context.budget->limit().bytes : 0);
+    context.budget->charge(-credit);
     result = run_part(context, inactive, *work, released);
+    context.budget->charge(credit);
   } else if (work->kind == PartWork::Kind::kSteps) {
     status = run_steps(context, *work, released, step.shift_ms, result);
   } else {

@@ -24,8 +24,8 @@ class ShardEntries {
 
   // Returns true if the client's command or transaction may run. Otherwise it replies with an error or a redirect.
   [[nodiscard]] bool admit(commands::Context& context, commands::CommandId id);
-  // Runs a proxied client's request, and returns true, if it has a script (undoable_scripts.cc). The request is undone
-  // and refused if a script needs another shard.
+  // Refuses a proxied client's request with a script if it could not be undone (undoable_scripts.cc). Without
+  // kAtomicScripts, the function also runs such a request with an UndoLog. Returns true if it has done either.
   [[nodiscard]] bool run_proxied_scripts(commands::Context& context, commands::CommandId id, Ran& ran);
   // Applies kShardStep.
   void apply_step(commands::Context& context);
@@ -70,7 +70,8 @@ class ShardEntries {
   [[nodiscard]] bool refuse_irreversible(commands::Context& context, std::string_view queued);
   [[nodiscard]] std::string run_part(commands::Context& context, UndoLog& log, const PartWork& work,
                                      const store::Lock& lock);
-  [[nodiscard]] std::string rehearse(commands::Context& context, std::string_view part, const store::Lock& lock);
+  [[nodiscard]] std::string rehearse(commands::Context& context, const AttemptId& id, std::string_view part,
+                                     const store::Lock& lock);
 
   StateMachine& state_;
   Replies& replies_;

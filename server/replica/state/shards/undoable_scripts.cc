@@ -1,11 +1,11 @@
 // Keeps a script that needs another shard from running by half (docs/internals/shards.md, "Undoing a request").
 
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "server/commands/scripts.h"
 #include "server/replica/state/queued_changes.h"
-#include "server/replica/state/shards/part_runner.h"
 #include "server/replica/state/shards/shard_entries.h"
 #include "server/replica/state/state_machine.h"
 
@@ -18,16 +18,16 @@ struct QueuedScripts {
   bool follow_irreversible = false;  // a script comes after a command that cannot be undone
 };
 
-QueuedScripts find_queued_scripts(std::string_view queued, store::Breather& breather) {
+QueuedScripts find_queued_scripts(std::string_view queued, const commands::Context& context) {
   QueuedScripts scripts;
   bool is_irreversible = false;
   CommandReader reader(queued);
   std::vector<std::string_view> arguments;
-  store::Steps steps(breather);
+  store::Steps steps(context.breather);
   for (CommandHeader header; reader.next(header, arguments); steps.step()) {
     const commands::Command& command = *commands::find_command(header.id);
     if (commands::is_script_call(command)) scripts = {true, is_irreversible};
-    is_irreversible = is_irreversible || header.number == kForAllNodes || !UndoLog::can_undo(command);
+    is_irreversible = is_irreversible || header.number == kForAllNodes || !UndoLog::can_undo(command, context.level);
   }
   return scripts;
 }
@@ -36,7 +36,7 @@ QueuedScripts find_queued_scripts(std::string_view queued, store::Breather& brea
 
 // Returns true after an error reply if the transaction could not be undone when one of its scripts fails.
 bool ShardEntries::refuse_irreversible(commands::Context& context, std::string_view queued) {
-  if (!find_queued_scripts(queued, context.breather).follow_irreversible) return false;
+  if (!find_queued_scripts(queued, context).follow_irreversible) return false;
   context.reply.error(
       "EXECABORT Transaction discarded because of: With several shards, a script cannot follow a change of "
       "subscriptions, functions, users or settings, or SCRIPT FLUSH");
@@ -45,30 +45,19 @@ bool ShardEntries::refuse_irreversible(commands::Context& context, std::string_v
 
 bool ShardEntries::run_proxied_scripts(commands::Context& context, commands::CommandId id, Ran& ran) {
   const bool is_transaction = id == commands::CommandId::kTransaction;
-  if (is_transaction && !find_queued_scripts(context.arguments[2], context.breather).any) return false;
+  if (is_transaction && !find_queued_scripts(context.arguments[2], context).any) return false;
   if (is_transaction && refuse_irreversible(context, context.arguments[2])) {
     ran.refused = true;
     return true;
   }
-  UndoLog log(context.store, replies_);
-  commands::Context inner = nested_context(context, log, context.reply);
-  inner.arguments = context.arguments;
-  inner.may_block = false;
-  inner.sees_all_shards = true;
-  const std::size_t reply_begin = context.reply.out().size();
-  log.begin(inner);
-  defers_waiters_ = true;
-  state_.memory_budget().overdrawn() ? state_.run_overdrawn(inner, id, ran) : state_.run_unchecked(inner, id, ran);
-  defers_waiters_ = false;
-  if (const std::string why = log.active() ? log.script_error(is_transaction) : ""; !why.empty()) {
-    log.undo();
+  if (context.has(Feature::kAtomicScripts)) return false;
+  const bool is_kept = run_undoably(context, is_transaction, [&](commands::Context& inner) {
+    state_.memory_budget().overdrawn() ? state_.run_overdrawn(inner, id, ran) : state_.run_unchecked(inner, id, ran);
+  });
+  if (!is_kept) {
     ran.refused = true;
     ran.selected.reset();
-    context.reply.out().resize(reply_begin);
-    context.reply.error(why);
   }
-  log.finish();
-  commands::serve_waiters(context);
   return true;
 }
 
@@ -89,11 +78,12 @@ std::string ShardEntries::run_part(commands::Context& context, UndoLog& log, con
 }
 
 // Runs a part before its lock is taken, and undoes it. Returns the client's error reply if it could not run whole.
-std::string ShardEntries::rehearse(commands::Context& context, std::string_view part, const store::Lock& lock) {
+std::string ShardEntries::rehearse(commands::Context& context, const AttemptId& id, std::string_view part,
+                                   const store::Lock& lock) {
   const std::optional<PartWork> work = store::decode<PartWork>(part);
   if (!work || work->db >= context.store.database_count()) return "-ERR A shard has sent a malformed request\r\n";
   UndoLog log(context.store, replies_);
-  log.begin(context, true);
+  log.begin(context, UndoLog::Mode::kRehearsal);
   commands::ScriptHost::Watcher* const watcher = state_.scripts().watcher();
   state_.scripts().set_watcher(nullptr);
   context.store.rewind(lock.clock_ms);
@@ -104,6 +94,9 @@ std::string ShardEntries::rehearse(commands::Context& context, std::string_view 
   context.store.rewind(0);
   state_.scripts().set_watcher(watcher);
   const std::string why = log.script_error(true);
+  if (std::string inputs = log.take_inputs(); why.empty() && !inputs.empty()) {
+    context.store.script_inputs().rehearsed[id] = std::move(inputs);
+  }
   return why.empty() ? why : '-' + why + "\r\n";
 }
 
