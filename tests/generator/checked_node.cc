@@ -177,6 +177,12 @@ void CheckedNode::queued_ran(const commands::Context&, const commands::Command& 
 
 void CheckedNode::script_called(const commands::Command& command, Arguments arguments, std::string_view reply) {
   saw_node_local_reply_ = saw_node_local_reply_ || has_node_local_reply(command);
+  // These counts decide when a script ends, so they must be the same on all nodes.
+  if (const store::Journal* const journal = store().journal(); journal != nullptr && !journal->is_legacy()) {
+    transcript_ += "journal " + std::to_string(journal->bytes()) + " keys " + std::to_string(journal->old_key_count()) +
+                   " work " + std::to_string(work_of(state_.scripts().machine())) + " at " + std::string(command.name) +
+                   "\n";
+  }
   if (on_reply_) on_reply_(command, reply);
   command_ran(&command, arguments);
 }

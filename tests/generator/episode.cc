@@ -96,7 +96,29 @@ class Episode {
       logged = add_request(logged) || logged;
     }
     if (logged) apply_entry();
+    if (choices_.one_in(100) && workload_.prepare_doomed_request()) run_doomed_request();
     run_background_work();
+  }
+
+  // The digest covers WATCH and blocked clients too. The usual checks then compare snapshots, replays, indexes and the
+  // Redis replica with this state.
+  void run_doomed_request() {
+    apply_entry();
+    const std::string before = idle_->digest();
+    std::string events;
+    bool has_evicted = false;
+    idle_->on_event([&](std::uint32_t, std::string_view name, std::string_view) {
+      has_evicted = has_evicted || name == "evicted";
+      if (name != "evicted") events.append(name) += ' ';
+    });
+    workload_.add_doomed_request();
+    apply_entry();
+    idle_->on_event({});
+    if (!idle_->reply().starts_with('-')) throw PropertyFailure{"a request survives its limits: " + idle_->reply()};
+    // An eviction and a new term precede the request, and change the state by themselves.
+    if (has_evicted || log_.back().type == raft::EntryType::kTermStart) return;
+    if (!events.empty()) throw PropertyFailure{"an undone request raises events: " + events};
+    if (idle_->digest() != before) throw PropertyFailure{"an undone request changes the digest"};
   }
 
   // Generates one request, and returns true if it added something to the batch that must be applied. A read runs at

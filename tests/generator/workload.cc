@@ -25,6 +25,13 @@ constexpr auto kEncodingSettings = std::to_array<std::string_view>(
      "set-max-intset-entries", "set-max-listpack-entries", "set-max-listpack-value", "stream-node-max-bytes",
      "stream-node-max-entries", "zset-max-listpack-entries", "zset-max-listpack-value"});
 
+// Runs its commands in rounds, with a pause after each, until it is out of steps or has had ARGV[1] rounds. It then
+// runs out of memory.
+constexpr const char* kDoomedScript =
+    "for round = 1, ARGV[1] do local at = 3 while at <= #ARGV do local last = at + ARGV[at] "
+    "redis.pcall(unpack(ARGV, at + 1, last)) at = last + 1 for i = 1, ARGV[2] do end end end "
+    "pcall(string.rep, 'x', 2e9)";
+
 std::vector<std::string_view> views_of(const Words& words) {
   return {words.begin(), words.end()};
 }
@@ -142,6 +149,46 @@ void Workload::add_transaction(const store::Store& store) {
   }
   report({"exec"});
   log(CommandId::kTransaction, db, words, Idempotent::kMaybe);
+}
+
+bool Workload::prepare_doomed_request() {
+  if (imports_ || !has(Feature::kAtomicScripts, level_)) return false;
+  add_setting("script-steps-max", choices_.one_in(2) ? "-1" : "200000");
+  log_internal(CommandId::kScriptLoad, 0, {"script", "load", kDoomedScript});
+  return true;
+}
+
+void Workload::add_doomed_request() {
+  const auto next_undoable = [this] {
+    const std::uint64_t which = choices_.below(48);
+    if (which < 4) {
+      const Words words = std::array<Words, 4>{
+          {{"flushdb"}, {"flushall"}, {"swapdb", "0", "1"}, {"move", generator_.any_key(), "1"}}}[which];
+      return Request{commands::find_command(views_of(words)), words};
+    }
+    Request request = generator_.next();
+    if ((request.command->categories & commands::kScripting) == 0 && request.words.size() < 1000) return request;
+    return Request{commands::find_command(CommandId::kSelect), {"select", choices_.pick({"0", "1"})}};
+  };
+  Words call{"eval", kDoomedScript, "0", choices_.pick({"1", "1", "3"}), std::to_string(choices_.below(20'000))};
+  for (std::uint64_t left = 1 + choices_.below(16); left > 0; --left) {
+    const Words words = next_undoable().words;
+    call.push_back(std::to_string(words.size()));
+    call.insert(call.end(), words.begin(), words.end());
+  }
+  if (!choices_.one_in(3)) {
+    announce(0, call);
+    return log(CommandId::kEval, 0, call, Idempotent::kNo);
+  }
+  std::string queued;
+  announce(0, {"multi"});
+  const Request script{commands::find_command(CommandId::kEval), call};
+  for (const Request& request : {next_undoable(), next_undoable(), script, next_undoable()}) {
+    report(request.words);
+    replica::append_command(queued, {.id = request.command->id}, views_of(request.words));
+  }
+  report({"exec"});
+  log(CommandId::kTransaction, 0, {"exec", "", queued}, Idempotent::kNo);
 }
 
 void Workload::add_setting(const std::string& name, const std::string& value) {

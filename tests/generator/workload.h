@@ -43,6 +43,10 @@ class Workload {
   void add_leader_command(const store::Store& store);
   void add_migration_result(const commands::Migration& migration, std::uint32_t db);
   void add_settings();
+  // `add_doomed_request` adds a script, alone or in a transaction, that runs generated commands until a limit ends it.
+  // It needs an earlier entry with `prepare_doomed_request`, which returns false if there can be no such request now.
+  [[nodiscard]] bool prepare_doomed_request();
+  void add_doomed_request();
   // Closes the open batch and returns it as a log entry.
   [[nodiscard]] raft::Entry finish_entry();
 
