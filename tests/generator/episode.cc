@@ -96,7 +96,7 @@ class Episode {
       logged = add_request(logged) || logged;
     }
     if (logged) apply_entry();
-    if (choices_.one_in(100) && workload_.prepare_doomed_request()) run_doomed_request();
+    if (options_.dooms_requests && choices_.one_in(100) && workload_.prepare_doomed_request()) run_doomed_request();
     run_background_work();
   }
 

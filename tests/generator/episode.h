@@ -18,6 +18,7 @@ struct EpisodeOptions {
   Workload::Listener listener = {};
   bool with_modules = true;  // generate the JSON, BF and FT commands, unless `redis` is set
   bool trace = false;
+  bool dooms_requests = true;  // some scripts run until they reach a limit, which Redis does not have
   // Called with the reply to every command, including commands inside transactions and scripts.
   std::function<void(const commands::Command&, std::string_view)> on_reply = {};
   // If set, this Redis server receives the replication stream.

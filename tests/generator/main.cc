@@ -170,6 +170,7 @@ int run(const ProgramOptions& options) {
   if (!options.compare.empty()) return compare(options);
   EpisodeOptions episode;
   episode.trace = options.trace;
+  episode.dooms_requests = !options.resp;
   episode.with_modules = !options.no_modules;
   if (options.trace) episode.listener = print_trace;
   if (options.resp) episode.listener = RespPrinter();
