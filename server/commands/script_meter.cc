@@ -61,7 +61,9 @@ bool ScriptMeter::count_call(std::size_t reply_bytes) {
   ++calls_;
   if (const store::Journal* const journal = context_.store.journal()) {
     const auto kept = static_cast<std::int64_t>(journal->bytes() + context_.surroundings.withheld_bytes());
-    held_bytes_ = static_cast<std::uint64_t>(std::max<std::int64_t>(growth_ + kept, 0));
+    // Under maxmemory, the operator has decided how much data a script may add.
+    const std::int64_t growth = net_growth_budget(context_) == nullptr ? growth_ : std::min<std::int64_t>(growth_, 0);
+    held_bytes_ = static_cast<std::uint64_t>(std::max<std::int64_t>(growth + kept, 0));
     if (held_bytes_ >= machine_bytes_) return false;
   }
   add_input(reply_bytes);
