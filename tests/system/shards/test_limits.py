@@ -97,8 +97,11 @@ class Limits(TwoShards):
         for small, large in (self.here, self.there), (self.there, self.here):
             commands = transaction(("DEL", self.here), ("SET", small, 1), ("SETRANGE", large, 60 * MEGABYTE, "x"),
                                    ("SETRANGE", large, MEGABYTE, "x"), ("DEL", small, large))
-            _, stored, refused, grown, _ = pipeline(self.first, commands)[-1].value
-            self.assertEqual((stored.plain(), refused.raw[:4], grown.plain()), (b"OK", b"-OOM", MEGABYTE + 1))
+            self.first.ask("MSET", self.here, "a", self.there, "b")
+            self.assertRegex(pipeline(self.first, commands)[-1].raw, b"^-EXECABORT .* OOM ")
+            self.assert_values(b"a", b"b")
+            del commands[3]
+            self.assertEqual(pipeline(self.first, commands)[-1].plain(), [1, b"OK", MEGABYTE + 1, 2])
 
     def test_a_move_to_a_full_shard_fails_and_changes_nothing(self):
         self.start()
