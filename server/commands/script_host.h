@@ -169,7 +169,7 @@ class ScriptHost {
   void set_watcher(Watcher* watcher) { watcher_ = watcher; }
   [[nodiscard]] Watcher* watcher() { return watcher_; }
 
-  // What a script that runs as a read learns from its own node, in place of the replicated store::ScriptInputs.
+  // Provides this node's values to a script that runs as a read, in place of the replicated store::ScriptInputs.
   class Node {
    public:
     virtual ~Node() = default;

@@ -30,7 +30,7 @@ inline constexpr char kShardChannelPrefix = 's';
   return from.done();
 }
 
-// What a logged script learns from outside the keyspace. The leader logs these values, so that every node gives the
+// The inputs of logged scripts from outside the keyspace. The leader logs these values, so that every node gives the
 // script the same ones (docs/internals/decisions/0007-lua.md). They are replicated from feature level 6 on.
 struct ScriptInputs {
   // Snapshots hold the inputs as a setting of the store.
