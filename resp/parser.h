@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/prefetch.h"
@@ -72,6 +73,13 @@ class RequestParser {
   // Both take effect from the next length that is read. False by default: a server without password says true at once.
   void set_authenticated(bool authenticated) { authenticated_ = authenticated; }
   void set_bulk_max(std::int64_t bulk_max) { limits_.bulk_max = bulk_max; }
+  // Forgets an incomplete request, and frees the memory for arguments.
+  void reset() {
+    RequestParser fresh(limits_);
+    fresh.authenticated_ = authenticated_;
+    *this = std::move(fresh);
+  }
+  [[nodiscard]] std::size_t memory() const { return (pieces_.capacity() + arguments_.capacity()) * sizeof(Piece); }
 
  private:
   struct Piece {

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "base/grow_buffer.h"
 #include "resp/number.h"
 
 namespace redraft::resp {
@@ -31,18 +32,105 @@ constexpr std::size_t kHeaderMax = 1 + kIntegerTextMax + 2;
   return size;
 }
 
+// A line counts in whole kilobytes, so that the usual ones count as nothing.
+std::size_t nominal_line_bytes(std::size_t size) {
+  return size / 1024 * 1024;
+}
+
 }  // namespace
 
-void Writer::simple(std::string_view text) {
-  out_->push_back('+');
+bool Writer::passes_gate(std::size_t more) {
+  const std::size_t size = out_->size() + more;
+  const std::size_t blocks = size / kBlockBytes - out_->size() / kBlockBytes;
+  if (!omits() && (blocks == 0 || (nominal_total() <= nominal_max_ && (!gate_ || gate_(size, blocks * kBlockBytes))))) {
+    return true;
+  }
+  counts_.omitted_bytes += more;
+  return false;
+}
+
+[[gnu::noinline]] bool Writer::grow(std::size_t more) {
+  if (!passes_gate(more)) return false;
+  if (out_->size() + more > out_->capacity()) grow_buffer(*out_, out_->size() + more);
+  return true;
+}
+
+Writer::Counts Writer::count(std::string_view replies) {
+  Counts counts;
+  for (; !replies.empty(); ++counts.elements) {
+    const std::string_view line = replies.substr(0, replies.find('\r'));
+    const bool has_body = (line.starts_with('$') || line.starts_with('=') || line.starts_with('!')) && line != "$-1";
+    const std::size_t body = has_body ? parse_uint64(line.substr(1)).value_or(0) : 0;
+    counts.string_bytes += body + nominal_line_bytes(line.size());
+    replies.remove_prefix(std::min(replies.size(), line.size() + 2 + (has_body ? body + 2 : 0)));
+  }
+  return counts;
+}
+
+std::uint64_t Writer::nominal_size(std::string_view replies, std::uint64_t per_element) {
+  const Counts counts = count(replies);
+  return counts.elements * per_element + counts.string_bytes;
+}
+
+void Writer::raw(std::string_view reply) {
+  const Counts counts = count(reply);
+  counts_.elements += counts.elements;
+  counts_.string_bytes += counts.string_bytes;
+  append(reply);
+}
+
+void Writer::take(Writer& other) {
+  counts_.elements += other.counts_.elements;
+  counts_.string_bytes += other.counts_.string_bytes;
+  counts_.omitted_bytes += other.counts_.omitted_bytes;
+  if (other.out_->size() > out_->size() + kBlockBytes) {  // the shorter text is copied
+    grow_buffer(*other.out_, other.out_->size() + out_->size());
+    other.out_->insert(0, *out_).swap(*out_);
+  } else {
+    append(*other.out_);
+  }
+  other.out_->clear();
+}
+
+void Writer::line(char type, std::string_view text) {
+  ++counts_.elements;
+  counts_.string_bytes += nominal_line_bytes(1 + text.size());
+  if (!admits(text.size() + 3)) return;
+  out_->push_back(type);
   out_->append(text);
   out_->append("\r\n", 2);
+}
+
+// Returns false if the string is omitted. Otherwise the caller appends its bytes and the line ending.
+bool Writer::begin_string(char type, std::size_t size, const std::function<void()>& yield) {
+  ++counts_.elements;
+  counts_.string_bytes += size;
+  std::array<char, kHeaderMax> header;
+  const std::size_t header_size = format_header(type, static_cast<std::int64_t>(size), header.data());
+  if (!passes_gate(header_size + size + 2)) return false;
+  grow_buffer(*out_, out_->size() + header_size + size + 2, yield);
+  out_->append(header.data(), header_size);
+  return true;
+}
+
+void Writer::long_bulk(std::size_t size, const std::function<void(std::string&)>& fill,
+                       const std::function<void()>& yield) {
+  if (!begin_string('$', size, yield)) return;
+  fill(*out_);
+  out_->append("\r\n", 2);
+}
+
+void Writer::simple(std::string_view text) {
+  line('+', text);
 }
 
 void Writer::error(std::string_view text) {
   const auto is_line_end = [](char c) { return c == '\r' || c == '\n'; };
   while (!text.empty() && is_line_end(text.front())) text.remove_prefix(1);
   while (!text.empty() && is_line_end(text.back())) text.remove_suffix(1);
+  ++counts_.elements;
+  counts_.string_bytes += nominal_line_bytes(1 + text.size());
+  grow_buffer(*out_, out_->size() + text.size() + 3);
   out_->push_back('-');
   const auto begin = static_cast<std::ptrdiff_t>(out_->size());
   out_->append(text);
@@ -52,7 +140,7 @@ void Writer::error(std::string_view text) {
 
 void Writer::integer(std::int64_t value) {
   std::array<char, kHeaderMax> header;
-  out_->append(header.data(), format_header(':', value, header.data()));
+  element({header.data(), format_header(':', value, header.data())});
 }
 
 void Writer::bulk(std::string_view bytes) {
@@ -65,14 +153,10 @@ void Writer::bulk(std::string_view bytes) {
     end += bytes.size();
     *end++ = '\r';
     *end++ = '\n';
-    out_->append(whole.data(), static_cast<std::size_t>(end - whole.data()));
-    return;
+    counts_.string_bytes += bytes.size();
+    return element({whole.data(), static_cast<std::size_t>(end - whole.data())});
   }
-  out_->reserve(out_->size() + kHeaderMax + bytes.size() + 2);
-  std::array<char, kHeaderMax> header;
-  out_->append(header.data(), format_header('$', static_cast<std::int64_t>(bytes.size()), header.data()));
-  out_->append(bytes);
-  out_->append("\r\n", 2);
+  if (begin_string('$', bytes.size())) out_->append(bytes).append("\r\n", 2);
 }
 
 void Writer::bulk_integer(std::int64_t value) {
@@ -81,18 +165,18 @@ void Writer::bulk_integer(std::int64_t value) {
 }
 
 void Writer::null() {
-  out_->append(resp3() ? "_\r\n" : "$-1\r\n");
+  element(resp3() ? "_\r\n" : "$-1\r\n");
 }
 
 void Writer::null_array() {
-  out_->append(resp3() ? "_\r\n" : "*-1\r\n");
+  element(resp3() ? "_\r\n" : "*-1\r\n");
 }
 
 void Writer::boolean(bool value) {
   if (resp3()) {
-    out_->append(value ? "#t\r\n" : "#f\r\n");
+    element(value ? "#t\r\n" : "#f\r\n");
   } else {
-    out_->append(value ? ":1\r\n" : ":0\r\n");
+    element(value ? ":1\r\n" : ":0\r\n");
   }
 }
 
@@ -100,32 +184,24 @@ void Writer::number(double value) {
   std::array<char, kDoubleTextMax> text;
   const std::string_view view(text.data(), format_double(value, text.data()));
   if (!resp3()) return bulk(view);
-  out_->push_back(',');
-  out_->append(view);
-  out_->append("\r\n", 2);
+  line(',', view);
 }
 
 void Writer::human_long_double(long double value) {
   const std::string text = format_human_long_double(value);
   if (!resp3()) return bulk(text);
-  out_->push_back(',');
-  out_->append(text);
-  out_->append("\r\n", 2);
+  line(',', text);
 }
 
 void Writer::big_number(std::string_view digits) {
   if (!resp3()) return bulk(digits);
-  out_->push_back('(');
-  out_->append(digits);
-  out_->append("\r\n", 2);
+  line('(', digits);
 }
 
 void Writer::verbatim(std::string_view format, std::string_view text) {
   if (!resp3()) return bulk(text);
   ensure(format.size() == 3, "a verbatim string's format has three letters (RESP3)");
-  std::array<char, kHeaderMax> header;
-  const auto size = static_cast<std::int64_t>(text.size()) + 4;
-  out_->append(header.data(), format_header('=', size, header.data()));
+  if (!begin_string('=', text.size() + 4)) return;
   out_->append(format);
   out_->push_back(':');
   out_->append(text);
@@ -139,14 +215,15 @@ void Writer::attribute(std::size_t pairs) {
 
 void Writer::aggregate(char type, std::size_t count) {
   std::array<char, kHeaderMax> header;
-  out_->append(header.data(), format_header(type, static_cast<std::int64_t>(count), header.data()));
+  element({header.data(), format_header(type, static_cast<std::int64_t>(count), header.data())});
 }
 
 void Writer::insert(Deferred deferred, char type, std::size_t count) {
   ensure(deferred.offset_ <= out_->size(), "a deferred aggregate ends in the buffer it began in");
   std::array<char, kHeaderMax> header;
   const std::size_t size = format_header(type, static_cast<std::int64_t>(count), header.data());
-  out_->insert(deferred.offset_, header.data(), size);
+  ++counts_.elements;
+  if (admits(size)) out_->insert(deferred.offset_, header.data(), size);
 }
 
 }  // namespace redraft::resp

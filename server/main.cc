@@ -24,6 +24,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/log.h"
 #include "server/net/process.h"
+#include "server/net/process_view.h"
 #include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
@@ -235,7 +236,8 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .reserve_bytes = settings.values().disk_reserve,
       .archive = archive.get(),
       .lease_us = settings.values().lease_us(),
-      .replay_memory_max = settings.values().client_memory_max};
+      .replay_memory_max =
+          std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256)};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),

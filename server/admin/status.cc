@@ -247,7 +247,8 @@ Health Health::of(const Cluster& cluster) {
   std::ranges::stable_sort(health.problems, std::ranges::greater(), &http::Problem::severity);
 
   const std::string_view refused = view.text("raft_writes_refused");
-  const bool refuses_writes = !refused.empty() && refused != "no" && refused != "maxmemory";
+  const bool refuses_writes =
+      !refused.empty() && refused != "no" && refused != "maxmemory" && refused != "data-memory-max";
   const auto is_whole = [](const Node& node) {
     return node.is_healthy() && !(node.member.votes && node.member.receives_snapshot);
   };

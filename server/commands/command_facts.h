@@ -112,6 +112,7 @@ enum Trait : std::uint16_t {
   kCostsItsArguments = 1u << 11,
   kCostsItsValues = 1u << 12,  // the whole values of its keys
   kCostsItsFields = 1u << 13,  // the hash fields that it names
+  kReturnsValues = 1u << 14,   // a write whose reply can contain stored values; entries of level 6 depend on it
 };
 
 }  // namespace redraft::commands

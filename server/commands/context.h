@@ -59,6 +59,11 @@ using EventFields = std::vector<std::string_view>;
 
 class Context;
 
+inline constexpr std::uint64_t kNoTransientMax = ~std::uint64_t{0};
+struct MemoryShortage {
+  std::uint64_t missing_bytes = 0;
+};
+
 // What a command may reach beyond the store. One per replica.
 class Surroundings {
  public:
@@ -178,6 +183,19 @@ class Context {
   // The work of the command that neither its arguments nor its reply show, in steps of about 10 ns. It decides when a
   // script ends, so it must be the same on every node, and a change needs a new feature level.
   std::uint64_t work = 0;
+  // The bytes that the command may still take for its reply and as working memory (memory/transient_memory.h).
+  std::uint64_t memory_left = kNoTransientMax;
+
+  // Takes `bytes` from `memory_left`, or throws MemoryShortage. Call it before the command changes anything.
+  void need(std::uint64_t bytes) {
+    if (memory_left == kNoTransientMax) return;
+    if (bytes > memory_left) throw MemoryShortage{bytes - memory_left};
+    memory_left -= bytes;
+  }
+  // Like `need`, for a string in a write's reply.
+  void need_reply(std::size_t size) { need(size + resp::Writer::kElementBytes); }
+  // Like `need`, for an element that is copied into a temporary collection, and perhaps from there into a new value.
+  void need_copy(std::size_t size) { need(2 * size + 128); }
 
   [[nodiscard]] bool has(Feature feature) const { return redraft::has(feature, level); }
   [[nodiscard]] std::size_t argument_count() const { return arguments.size(); }

@@ -55,7 +55,10 @@ void Effects::ran(Context& context, std::size_t reply_begin) {
   if (!watching()) return;  // the command has stopped the replication stream by calling `end`
   // An endless script must not fill this node's memory with its effects. The replicas resynchronize instead.
   constexpr std::size_t kScriptEffectsMax = std::size_t{1} << 30;
-  if (context.from_script && commands_.size() > kScriptEffectsMax) {
+  // The effects of some commands are read from their replies.
+  const bool lacks_reply =
+      context.reply.omits() && context.command->is(kWrite) && context.command->effect != Effect::kSame;
+  if (lacks_reply || (context.from_script && commands_.size() > kScriptEffectsMax)) {
     roll_back({});
     return end();
   }

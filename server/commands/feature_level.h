@@ -135,6 +135,8 @@ enum class Feature : std::uint8_t {
   kAtomicScripts = 6,  // A script or transaction that the server ends is undone. Its limits follow the data and the
                        // machines (script_meter.h).
   kScriptInputs = 6,   // Scripts get true results from TIME, PUBLISH, PUBSUB and WAIT (store/script_inputs.h).
+  kMachineBudget = 6,  // Writes are limited by the machines' memory. One whose reply or working memory does not fit is
+                       // refused whole (memory/transient_memory.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

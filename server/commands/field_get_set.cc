@@ -171,6 +171,16 @@ void expire_tested_fields(Context& context, const FieldAccessOptions& options) {
       creates ? store::LastFieldEvents::kHexpiredOnly : store::LastFieldEvents::kHexpiredAndDel);
 }
 
+void need_fields(Context& context, const store::Hash* hash, std::span<const std::string_view> fields) {
+  if (hash == nullptr || content_bytes_max(*hash) < context.memory_left / (fields.size() + 1)) return;
+  store::NumberText scratch;
+  Breaths breaths(context);
+  for (const std::string_view field : fields) {
+    breaths.step();
+    context.need_reply(hash->get(field, scratch).value_or("").size());
+  }
+}
+
 }  // namespace
 
 void hgetdel(Context& context) {
@@ -179,17 +189,18 @@ void hgetdel(Context& context) {
   if (!find_for_write(context, key, hash)) return;
   const auto fields = fields_argument(context, 2);
   if (!fields) return;
+  need_fields(context, hash, *fields);
   expire_accessed_fields(context, *fields);
   context.reply.array(fields->size());
   FieldChanges changes;
   Breaths breaths(context);
   for (const std::string_view field : *fields) {
-    const std::size_t begin = context.reply.out().size();
+    const std::size_t begin = context.reply.size();
     if (answer_field(context, hash, field)) {
       changes.deleted |= hash->remove(field);
       context.note_field(changes.fields, field);
     }
-    breaths.step(context.reply.out().size() - begin);
+    breaths.step(context.reply.size() - begin);
   }
   if (hash != nullptr) fields_changed(context, key, *hash, changes);
 }
@@ -200,16 +211,17 @@ void hgetex(Context& context) {
   if (!find_for_write(context, key, hash)) return;
   const auto options = FieldAccessParser(context, FieldAccessParser::Access::kGet).parse();
   if (!options) return;
+  need_fields(context, hash, options->fields);
   expire_accessed_fields(context, options->fields);
-  ReplyBound bound(context);
+  ReplyBound bound(context, /*is_announced=*/true);
   context.reply.array(options->fields.size());
   FieldChanges changes;
   Breaths breaths(context);
   for (const std::string_view field : options->fields) {
     bound.check();
-    const std::size_t begin = context.reply.out().size();
+    const std::size_t begin = context.reply.size();
     const bool exists = answer_field(context, hash, field);
-    breaths.step(context.reply.out().size() - begin);
+    breaths.step(context.reply.size() - begin);
     if (exists && options->deadline_ms) set_field_expiry(context, *hash, field, *options->deadline_ms, changes);
     if (!exists || !options->persist || *hash->deadline_ms(field) == 0) continue;
     hash->set_deadline(field, 0);

@@ -285,6 +285,7 @@ std::vector<FoundPlace> search(Context& context, const store::SortedSet& set, co
       breaths.count(2 * kStoreWork, query.shape.vertices.size() * kBytesPerVertex);
       const Position position = GeoCell::of_score(score).centre();
       const std::optional<double> distance = query.shape.distance_inside(position);
+      if (distance) context.need_copy(member.size() + sizeof(FoundPlace));
       if (distance) found.push_back({std::string(member), position, *distance, score});
       return found.size() < enough;
     });

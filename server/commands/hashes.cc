@@ -117,9 +117,9 @@ void hmget(Context& context) {
   Breaths breaths(context);
   for (const std::string_view field : fields) {
     if (!bound.check()) return bound.refuse();
-    const std::size_t begin = context.reply.out().size();
+    const std::size_t begin = context.reply.size();
     answer_value(context, hash, field);
-    breaths.step(context.reply.out().size() - begin);
+    breaths.step(context.reply.size() - begin);
   }
 }
 

@@ -128,7 +128,8 @@ void copy(Context& context) {
   if (before && !options->replace) return context.reply.integer(0);
   if (is_charged(context)) {
     const std::uint64_t value_bytes = nominal_size(context, from) - kNominalKeyBytes - from.key.size();
-    if (!claim_value(context, to, value_bytes)) return;
+    if (!claim_value(context, to, value_bytes, overhead_of(peek_key(context.store, from.db, from.key)->object())))
+      return;
   }
   copy_value(context, from, to);
   context.surroundings.notify(Event::kGeneric, "copy_to", to.key, to.db);

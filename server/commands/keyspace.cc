@@ -165,8 +165,15 @@ void answer_range(Context& context, const store::List& list, std::size_t first, 
 
 void pop_and_answer(Context& context, std::string_view key, store::List& list, End end, std::int64_t count) {
   std::uint64_t left = std::min<std::uint64_t>(static_cast<std::uint64_t>(count), list.size());
-  context.reply.array(left);
   Breaths breaths(context);
+  if (list.content_bytes() + left * resp::Writer::kElementBytes > context.memory_left) {
+    scan_elements(list, end == End::kTail, [&, unseen = left](std::size_t, std::string_view element) mutable {
+      breaths.step();
+      context.need_reply(element.size());
+      return --unseen > 0;
+    });
+  }
+  context.reply.array(left);
   for (; left > 0; --left) {
     const std::string_view element = element_at_end(list, end);
     const std::size_t bytes = element.size();

@@ -40,6 +40,11 @@ class Breaths {
   std::size_t work_ = 0;
 };
 
+// Like Object::content_bytes, but a small value is not scanned: the size of its block stands for its content.
+[[nodiscard]] inline std::uint64_t content_bytes_max(const store::Object& value) {
+  return value.block_bytes() != 0 ? value.block_bytes() : value.content_bytes();
+}
+
 // Whether the reply can influence replicated state and so must be the same on every node: a script in the log has
 // called the command.
 [[nodiscard]] inline bool reply_must_be_deterministic(const Context& context) {

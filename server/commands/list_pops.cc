@@ -32,6 +32,7 @@ Attempt pop_with_key(Context& context, std::size_t first, std::size_t last, End 
     if (list == nullptr) continue;
     context.reply.array(2);
     context.reply.bulk(key);
+    context.need_reply(element_at_end(*list, end).size());
     context.reply.bulk(element_at_end(*list, end));
     pop_element(*list, end);
     popped(context, key, *list, end);
@@ -62,6 +63,7 @@ Attempt move_element(Context& context, std::string_view source, std::string_view
   if (list == nullptr) return Attempt::kNothingThere;
   store::List* target = nullptr;
   if (!find_for_write(context, destination, target)) return Attempt::kAnswered;
+  context.need_reply(3 * element_at_end(*list, from).size());
   // The element is copied, since it may live in memory that the push moves.
   const std::string element(element_at_end(*list, from));
   if (list == target) {

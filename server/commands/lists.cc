@@ -71,6 +71,7 @@ void pop(Context& context, End end) {
   if (many) {
     pop_and_answer(context, key, *list, end, count);
   } else {
+    context.need_reply(element_at_end(*list, end).size());
     context.reply.bulk(element_at_end(*list, end));
     pop_element(*list, end);
     popped(context, key, *list, end);

@@ -8,6 +8,7 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/table/generic.h"
@@ -82,6 +83,7 @@ std::uint64_t checksum_of(std::string_view payload) {
 void add_key(Context& context, std::string_view name, bool replace, Migration& migration) {
   const store::Key* key = context.store.find(context.db, name);
   if (key == nullptr) return;
+  context.need(3 * nominal_size(context, *key));
   const std::string payload = payload_of(context, *key);
   const std::string time = time_left(context, key->deadline_ms());
   std::vector<std::string_view> words{"RESTORE", name, time, payload};

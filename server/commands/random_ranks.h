@@ -36,13 +36,13 @@ void choose_repeated(Context& context, std::uint64_t size, std::uint64_t count, 
   }
   ReplyBound bound(context);
   const resp::Writer::Deferred whole = context.reply.defer();
-  const std::size_t begin = context.reply.out().size();
+  const std::size_t begin = context.reply.size();
   Breaths breaths(context);
   for (std::uint64_t i = 0; i < count; ++i) {
     if (!bound.check()) return bound.refuse();
     answer(random.below(size));
     breaths.step();
-    if (context.reply.out().size() - begin > bytes_max) {
+    if (context.reply.size() - begin > bytes_max) {
       context.reply.rollback(whole);
       return context.reply.error(kTooLarge);
     }
@@ -54,6 +54,7 @@ void choose_repeated(Context& context, std::uint64_t size, std::uint64_t count, 
 template <class Answer>
 void choose_distinct(Context& context, std::uint64_t size, std::uint64_t count, Answer answer) {
   std::unordered_set<std::uint64_t> chosen;  // asked for membership only, never walked
+  context.need(count * 32);
   chosen.reserve(count);
   Breaths breaths(context);
   for (std::uint64_t last = size - count; last < size; ++last) {

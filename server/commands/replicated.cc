@@ -7,6 +7,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/serialization.h"
 #include "server/commands/table/cluster.h"
 #include "server/search/registry.h"
@@ -39,6 +40,10 @@ void stage_key(Context& context) {
   if (!wall_ms) return;
   std::optional<rdb::Loaded> loaded = load_payload(context, context.argument(5));
   if (!loaded) return;
+  const store::Object* const value = loaded->object.get();
+  if (!claim_memory(context, value != nullptr ? nominal_size(context, *value) : loaded->string.size(), 0,
+                    overhead_of(value)))
+    return;
   store::Store& store = context.store;
   const auto deadline_ms = static_cast<std::uint64_t>(*wall_ms == 0 ? 0 : store.from_wall_ms(*wall_ms));
   put_loaded(store, store.staged(context.db), context.argument(3), std::move(*loaded), deadline_ms);

@@ -30,6 +30,7 @@ class Page {
   Page& operator=(const Page&) = delete;
 
   void add(std::string_view element) {
+    context_.need_reply(2 * element.size());
     elements_.bulk(element);
     ++count_;
   }

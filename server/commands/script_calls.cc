@@ -121,7 +121,6 @@ Called ScriptCalls::measure(Called called, std::string_view reply) {
   if (context_.applying && reply.starts_with('-')) {
     const std::string_view error = reply.substr(1, reply.size() - 3);
     if (error.starts_with("OOM ")) limit_error_ = error;
-    if (error == kReplyDropped) limit_error_ = kOverTransientMax;
   }
   if (!meter_->count_call(reply.size())) limit_error_ = "ERR " + std::string(scripting::kOutOfMemory);
   if (!limit_error_.empty()) return {Called::Kind::kStop};
@@ -199,7 +198,7 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   if (is_shard && !context_.surroundings.enter_command(inner)) return refuse("The script is going to be undone");
   try {
     if (meter_ != nullptr) {
-      meter_->execute(inner);
+      run_within(inner, meter_->call_bytes(), [this](Context& call) { meter_->execute(call); });
     } else {
       execute_charged(inner);
     }

@@ -25,7 +25,7 @@ ScriptMeter::ScriptMeter(Context& context, std::uint64_t machine_bytes)
     : context_(context),
       fixed_steps_(std::min(context.store.setting_number("script-steps-max", 0), std::uint64_t{1} << 60)),
       fixed_memory_(context.store.setting_number("script-memory-max", 0)),
-      machine_bytes_(std::max({machine_bytes, fixed_memory_, kBaseBudget.memory_bytes})) {
+      machine_bytes_(std::max(machine_bytes != 0 ? machine_bytes : kBaseBudget.memory_bytes, fixed_memory_)) {
   // A source Redis has run the script already, so lowered limits do not apply to it.
   if (context.from_source && fixed_steps_ <= kBaseBudget.steps) fixed_steps_ = 0;
   if (context.from_source) fixed_memory_ = 0;
@@ -62,7 +62,8 @@ bool ScriptMeter::count_call(std::size_t reply_bytes) {
   if (const store::Journal* const journal = context_.store.journal()) {
     const auto kept = static_cast<std::int64_t>(journal->bytes() + context_.surroundings.withheld_bytes());
     // Under maxmemory, the operator has decided how much data a script may add.
-    const std::int64_t growth = net_growth_budget(context_) == nullptr ? growth_ : std::min<std::int64_t>(growth_, 0);
+    const bool has_limit = net_growth_budget(context_) != nullptr && context_.budget->limit().bytes != 0;
+    const std::int64_t growth = has_limit ? std::min<std::int64_t>(growth_, 0) : growth_;
     held_bytes_ = static_cast<std::uint64_t>(std::max<std::int64_t>(growth + kept, 0));
     if (held_bytes_ >= machine_bytes_) return false;
   }

@@ -20,6 +20,8 @@ class ScriptMeter {
   // Updates the budget after any command. Returns false if the script's changes take more memory than it may use.
   [[nodiscard]] bool count_call(std::size_t reply_bytes);
   [[nodiscard]] const scripting::Budget& budget() const { return budget_; }
+  // Returns what one command may take for its reply and as working memory.
+  [[nodiscard]] std::uint64_t call_bytes() const { return machine_bytes_; }
 
  private:
   void add_input(std::uint64_t bytes);

@@ -92,6 +92,7 @@ bool run_script(Context& context, const ScriptRun& run) {
   std::optional<ScriptMeter> meter;
   if (context.has(Feature::kAtomicScripts)) meter.emplace(context, memory_for_script(context, host));
   ScriptCalls outside(context, host, run.flags, run.read_only, meter ? &*meter : nullptr);
+  const resp::Writer::Deferred start = context.reply.defer();
   const std::size_t reply_begin = context.reply.out().size();
   const scripting::Invocation invocation{.name = run.name,
                                          .keys = context.arguments.subspan(3, run.keys),
@@ -107,7 +108,7 @@ bool run_script(Context& context, const ScriptRun& run) {
   host.end_run();
   const bool lacked_memory = !outside.limit_error().empty();
   if (lacked_memory) {
-    context.reply.out().resize(reply_begin);
+    context.reply.rollback(start);
     context.reply.error(outside.limit_error() + " script: " + std::string(run.name));
   }
   if (meter) abort_if_ended(context, outside, ending, std::string_view(context.reply.out()).substr(reply_begin));

@@ -1,5 +1,6 @@
 #include "server/commands/serialization.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
@@ -7,6 +8,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/nominal_size.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/generic.h"
@@ -94,7 +96,7 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
     return std::nullopt;
   }
   rdb::Reader reader(*opened, &context.breather);
-  reader.limit_memory(memory_max);
+  reader.limit_memory(std::min(memory_max, context.memory_left / 2));  // the value is unpacked and then stored
   std::uint8_t type = reader.byte();
   // Valkey numbers its types differently from this one on.
   if (type >= rdb::kHashInValkey && rdb::version_of(payload) >= rdb::kVersionOfValkey) {
@@ -106,7 +108,9 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
   }
   Result<rdb::Loaded> loaded = rdb::load_value(context.store, type, reader, context.breather, context.level);
   if (!loaded || (!reader.at_end() && !context.from_source)) {  // Redis ignores bytes after the value
-    context.reply.error(reader.out_of_memory() ? kOverBudget : "ERR Bad data format");
+    context.reply.error(reader.out_of_memory()
+                            ? (memory_max > context.memory_left / 2 ? kOverFreeMemory : budget_error(context))
+                            : "ERR Bad data format");
     return std::nullopt;
   }
   if (type == static_cast<std::uint8_t>(rdb::ValueType::kStreamListpacks) &&
@@ -125,6 +129,7 @@ void put_loaded(store::Store& store, std::uint32_t db, std::string_view key, rdb
 void dump(Context& context) {
   const store::Key* key = context.store.find(context.db, context.argument(1));
   if (key == nullptr) return context.reply.null();
+  context.need(2 * nominal_size(context, *key));
   std::string payload;
   rdb::seal_payload(payload, rdb::save_value(context.store, *key, payload, context.breather), &context.breather);
   context.work += nominal_size(context, *key) / 4;
@@ -150,7 +155,7 @@ void restore(Context& context) {
   if (expired) context.surroundings.count_expired_key();
   if (!expired && is_charged(context)) {
     const std::uint64_t bytes = loaded->object ? nominal_size(context, *loaded->object) : loaded->string.size();
-    if (!claim_value(context, place, bytes)) return;
+    if (!claim_value(context, place, bytes, overhead_of(loaded->object.get()))) return;
   }
   const TypeIfPresent before = type_if_present(context, place);
   const store::Type after = loaded->object ? loaded->object->type() : store::Type::kString;

@@ -89,6 +89,7 @@ void unite(Context& context, const Sources& sources, Take take) {
   for (const store::Set* source : std::set<const store::Set*>(sources.begin(), sources.end())) {
     if (source == nullptr) continue;
     for_each_member(*source, [&](std::string_view member) {
+      context.need_copy(member.size());
       members.emplace_back(member);
       breaths.count(kSortWork, member.size());
       return true;
@@ -140,6 +141,7 @@ void store_operation(Context& context, Operation operation, std::string_view eve
   std::vector<std::string> members;
   std::uint64_t bytes = 0;
   operate(context, operation, *sources, [&](std::string_view member) {
+    context.need_copy(member.size());
     members.emplace_back(member);
     bytes += kNominalElementBytes + member.size();
     return true;
@@ -148,7 +150,8 @@ void store_operation(Context& context, Operation operation, std::string_view eve
     delete_key(context, key);
     return context.reply.integer(0);
   }
-  if (!claim_value(context, {context.db, key}, bytes)) return release(context, members);
+  if (!claim_value(context, {context.db, key}, bytes, members.size() * kElementOverhead))
+    return release(context, members);
   store_set(context, key, members);
   changed(context, key);
   context.notify(Event::kSet, event, key);

@@ -93,6 +93,12 @@ void smove(Context& context) {
 
 namespace {
 
+// The members are not chosen yet, so their average size stands for them.
+void need_members(Context& context, const store::Set& set, std::uint64_t count) {
+  context.need(std::min<std::uint64_t>(count, set.size()) *
+               (content_bytes_max(set) / set.size() + 1 + resp::Writer::kElementBytes));
+}
+
 void take_random(Context& context, store::Set& set) {
   set.take(context.random.below(set.size()), [&](std::string_view member) { context.reply.bulk(member); });
 }
@@ -101,6 +107,7 @@ void pop_one(Context& context, std::string_view key) {
   store::Set* set = nullptr;
   if (!find_for_write(context, key, set)) return;
   if (set == nullptr) return context.reply.null();
+  need_members(context, *set, 1);
   take_random(context, *set);
   changed(context, key);
   context.notify(Event::kSet, "spop", key);
@@ -111,6 +118,7 @@ void pop_many(Context& context, std::string_view key, std::uint64_t count) {
   store::Set* set = nullptr;
   if (!find_for_write(context, key, set)) return;
   if (set == nullptr || count == 0) return context.reply.set(0);
+  need_members(context, *set, count);
   context.notify(Event::kSet, "spop", key);
   changed(context, key);
   if (count >= set->size()) {

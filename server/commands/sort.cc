@@ -222,11 +222,15 @@ void answer_items(Context& context, const SortOptions& options, std::span<const 
   context.reply.array(items.size() * std::max<std::size_t>(options.get.size(), 1));
   for (const Item& item : items) {
     breaths.step(item.element.size());
-    if (options.get.empty()) context.reply.bulk(item.element);
+    if (options.get.empty()) {
+      context.need_reply(item.element.size());
+      context.reply.bulk(item.element);
+    }
     for (const std::string_view pattern : options.get) {
       if (!bound.check()) return bound.refuse();
       const std::optional<std::string> found = look_up(context, pattern, item.element);
       breaths.step(pattern.size() + (found ? found->size() : 0));
+      context.need_reply(found ? found->size() : 0);
       found ? context.reply.bulk(*found) : context.reply.null();
     }
   }
@@ -248,11 +252,13 @@ void store_items(Context& context, const SortOptions& options, std::span<const I
   Breaths breaths(context);
   for (const Item& item : items) {
     breaths.step(item.element.size());
+    context.need_copy(item.element.size());
     if (options.get.empty()) bytes += result.emplace_back(item.element).size();
     for (const std::string_view pattern : options.get) {
       if (bytes > bytes_max) break;  // refused below
       result.push_back(look_up(context, pattern, item.element).value_or(std::string()));
       bytes += result.back().size();
+      context.need_copy(result.back().size());
       breaths.count(kLookupWork, pattern.size() + result.back().size());
     }
   }
@@ -271,8 +277,10 @@ bool can_be_sorted(const store::Key& key) {
 // In the container's own order.
 void load_items(Context& context, const store::Key& key, Places range, Items& items) {
   Breaths breaths(context);
+  context.need(range.count * sizeof(Item));
   items.all.reserve(range.count);
   const auto add = [&](std::string_view element) {
+    context.need(element.size());
     items.all.push_back({.element = items.texts.keep(element), .place = items.all.size(), .text = {}});
     breaths.count(kLookupWork, element.size());
   };

@@ -204,6 +204,7 @@ ScoredMembers subtract(Context& context, const AlgebraQuery& query) {
       breaths.count(kLookupWork);
       if (query.sources[i].score(member)) return true;
     }
+    context.need_copy(member.size());
     members.push_back({std::string(member), score});
     return true;
   });
@@ -228,6 +229,7 @@ ScoredMembers unite(Context& context, const AlgebraQuery& query) {
   Breaths breaths(context);
   for (const Source& source : query.sources) {
     source.for_each([&](std::string_view member, double score) {
+      context.need_copy(member.size());
       members.push_back({std::string(member), number_or_zero(weighted_score(query, source, score))});
       breaths.count(kSortWork);
       return true;
@@ -261,6 +263,7 @@ ScoredMembers operate(Context& context, const AlgebraQuery& query, Operation ope
       break;
     case Operation::kIntersect:
       intersect(context, query, [&](std::string_view member, double score) {
+        context.need_copy(member.size());
         members.push_back({std::string(member), score});
         return true;
       });

@@ -19,8 +19,17 @@ namespace {
 template <class Answer>
 void take_members(Context& context, std::string_view key, store::SortedSet& set, End end, std::uint64_t count,
                   Answer answer) {
+  constexpr std::uint64_t kScoreBytes = 48;  // with the framing of the pair
   Breaths breaths(context);
-  for (std::uint64_t left = std::min<std::uint64_t>(count, set.size()); left > 0; --left) {
+  count = std::min<std::uint64_t>(count, set.size());
+  if (content_bytes_max(set) + count * kScoreBytes > context.memory_left) {
+    set.visit(end == End::kHead ? 0 : set.size() - count, count, false, [&](std::string_view member, double) {
+      breaths.step();
+      context.need(member.size() + kScoreBytes);
+      return true;
+    });
+  }
+  for (std::uint64_t left = count; left > 0; --left) {
     const std::uint64_t rank = end == End::kHead ? 0 : set.size() - 1;
     set.visit(rank, 1, false, [&](std::string_view member, double score) {
       answer(member, score);

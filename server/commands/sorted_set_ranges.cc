@@ -205,6 +205,7 @@ void zrangestore(Context& context) {
     members.reserve(ranks->count);
     Breaths breaths(context);
     set->visit(ranks->first, ranks->count, false, [&](std::string_view member, double score) {
+      context.need_copy(member.size());
       members.push_back({std::string(member), score});
       breaths.step();
       return true;

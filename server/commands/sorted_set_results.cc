@@ -44,7 +44,7 @@ void store_and_answer(Context& context, std::string_view key, const ScoredMember
   }
   std::uint64_t bytes = 0;
   for (const ScoredMember& one : members) bytes += kNominalElementBytes + one.member.size();
-  if (!claim_value(context, {context.db, key}, bytes)) return;
+  if (!claim_value(context, {context.db, key}, bytes, members.size() * kElementOverhead)) return;
   notify_overwritten(context, {context.db, key}, type_if_present(context, {context.db, key}), store::Type::kSortedSet);
   const bool is_new = !remove_key(context, key);
   store::SortedSet& set = is_new ? create_sorted_set(context, key) : replace_with_sorted_set(context, key);

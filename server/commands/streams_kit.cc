@@ -364,12 +364,29 @@ void answer_entries(Context& context, Stream::Cursor cursor, std::uint64_t count
   std::uint64_t entries = 0;
   Breaths breaths(context);
   while ((count == 0 || entries < count) && cursor.next()) {
-    const std::size_t begin = context.reply.out().size();
+    const std::size_t begin = context.reply.size();
     answer_entry(context, cursor);
     ++entries;
-    breaths.step(context.reply.out().size() - begin);
+    breaths.step(context.reply.size() - begin);
   }
   context.reply.end_array(whole, entries);
+}
+
+// No entry is larger than its stream, but the framing of its fields can be.
+bool entries_surely_fit(const Context& context, const Stream& stream, std::uint64_t count) {
+  const std::uint64_t entries = count == 0 ? stream.size() : std::min<std::uint64_t>(count, stream.size());
+  return context.memory_left == kNoTransientMax ||
+         entries <= context.memory_left / context.argument_count() /
+                        (resp::Writer::kElementBytes * stream.content_bytes() + 1);
+}
+
+void need_entries(Context& context, Stream::Cursor cursor, std::uint64_t count, Breaths& breaths) {
+  constexpr std::uint64_t kEntryBytes = 128;  // for its id in the reply, and among the pending entries
+  for (std::uint64_t entries = 0; (count == 0 || entries < count) && cursor.next(); ++entries) {
+    breaths.step();
+    context.need(kEntryBytes);
+    for (const std::string_view field : cursor.fields()) context.need_reply(field.size());
+  }
 }
 
 // ---- How far a group is

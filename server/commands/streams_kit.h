@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/commands/context.h"
+#include "server/commands/keyspace.h"
 #include "server/store/stream.h"
 
 namespace redraft::commands {
@@ -85,6 +86,10 @@ void answer_id_and_fields(Context& context, store::Stream::Cursor& cursor);
 [[nodiscard]] bool answer_entry_at(Context& context, const store::Stream& stream, store::StreamId id);
 // An array of at most `count` entries; 0: all.
 void answer_entries(Context& context, store::Stream::Cursor cursor, std::uint64_t count);
+// A write that will reply with up to `count` entries (0: all) announces them with `need_entries`, unless they surely
+// fit.
+[[nodiscard]] bool entries_surely_fit(const Context& context, const store::Stream& stream, std::uint64_t count);
+void need_entries(Context& context, store::Stream::Cursor cursor, std::uint64_t count, Breaths& breaths);
 
 // ---- How far a group is (redis.io/commands/xinfo-groups; redis/redis:src/t_stream.c)
 

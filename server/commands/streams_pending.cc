@@ -240,6 +240,10 @@ void xclaim(Context& context) {
   }
   const std::optional<ClaimOptions> options = claim_options(context, at);
   if (!options) return;
+  Breaths breaths(context);
+  if (!options->just_id && !entries_surely_fit(context, *stream, 1)) {
+    for (const StreamId id : ids) need_entries(context, Stream::Cursor(*stream, id, id), 1, breaths);
+  }
   if (options->last_id > group->last_id()) group->set_position(options->last_id, group->entries_read());
   Claim claim{*stream, *group, see_consumer(context, key, *group, context.argument(3))};
   claim.min_idle_ms = *min_idle;
@@ -253,9 +257,8 @@ void xclaim(Context& context) {
   }
   if (options->count && *options->count >= 0) claim.count = static_cast<std::uint64_t>(*options->count);
   const auto whole = context.reply.defer();
-  ReplyBound bound(context);
+  ReplyBound bound(context, /*is_announced=*/true);
   std::size_t claimed = 0;
-  Breaths breaths(context);
   for (const StreamId id : ids) {
     breaths.step();
     if (!claim_entry(context, claim, id)) continue;
@@ -305,8 +308,26 @@ struct Autoclaimed {
   StreamId cursor;                // where the next call begins; 0-0 at the end
 };
 
+constexpr std::int64_t kAttemptsForEach = 10;
+
+void need_autoclaimed(Context& context, const Stream& stream, const ConsumerGroup& group,
+                      const AutoclaimOptions& options) {
+  if (entries_surely_fit(context, stream, static_cast<std::uint64_t>(options.count))) return;
+  Breaths breaths(context);
+  std::int64_t left = options.count;
+  std::int64_t attempts = left * kAttemptsForEach;
+  group.pending().for_each(options.start, [&](const Delivery& pending) {
+    breaths.step();
+    if (is_idle_for(context, pending, options.min_idle_ms)) {
+      --left;
+      context.need_reply(3 * sizeof(StreamId));
+      if (!options.just_id) need_entries(context, Stream::Cursor(stream, pending.id, pending.id), 1, breaths);
+    }
+    return left > 0 && --attempts > 0;
+  });
+}
+
 Autoclaimed claim_from(Context& context, const Claim& claim, const AutoclaimOptions& options) {
-  constexpr std::int64_t kAttemptsForEach = 10;
   Autoclaimed found;
   Breaths breaths(context);
   std::int64_t left = options.count;
@@ -339,6 +360,7 @@ void xautoclaim(Context& context) {
   if (!find_stream_for_change(context, key, stream)) return;
   ConsumerGroup* const group = stream == nullptr ? nullptr : stream->find_group(context.argument(2));
   if (group == nullptr) return answer_no_group(context);
+  need_autoclaimed(context, *stream, *group, *options);
   Claim claim{*stream, *group, see_consumer(context, key, *group, context.argument(3))};
   claim.min_idle_ms = options->min_idle_ms;
   claim.just_id = options->just_id;
@@ -349,9 +371,9 @@ void xautoclaim(Context& context) {
   context.reply.array(found.claimed.size());
   Breaths breaths(context);
   for (const StreamId id : found.claimed) {
-    const std::size_t before = context.reply.out().size();
+    const std::size_t before = context.reply.size();
     answer_claimed(context, claim, id);
-    breaths.step(context.reply.out().size() - before);
+    breaths.step(context.reply.size() - before);
   }
   context.reply.array(found.deleted.size());
   for (const StreamId id : found.deleted) answer_id(context, id);

@@ -252,23 +252,24 @@ void answer_with_delivery(Context& context, Stream::Cursor& cursor, std::int64_t
 
 // Returns the pending entries that CLAIM takes over: those that have been idle long enough and are still in the stream.
 // Released entries come first, then the longest idle.
-std::vector<store::Delivery> find_idle(Context& context, const GroupRead& read) {
+std::vector<store::Delivery> find_idle(Context& context, const Stream& stream, ConsumerGroup& group,
+                                       const ReadOptions& options) {
   const auto before = [](const store::Delivery& a, const store::Delivery& b) {
     return std::tuple(a.consumer != nullptr, a.delivered_ms, a.order, a.id) <
            std::tuple(b.consumer != nullptr, b.delivered_ms, b.order, b.id);
   };
-  const auto min_idle_ms = static_cast<std::uint64_t>(*read.min_idle_ms);
+  const auto min_idle_ms = static_cast<std::uint64_t>(*options.min_idle_ms);
   if (min_idle_ms > context.clock_ms && context.has(Feature::kRedis8Claim)) return {};
   const std::uint64_t latest_ms = context.clock_ms - std::min(min_idle_ms, context.clock_ms);
   store::Steps steps(context.breather);
-  if (!read.group.has_delivery_until(latest_ms, steps)) return {};
+  if (!group.has_delivery_until(latest_ms, steps)) return {};
   std::vector<store::Delivery> idle;  // a heap, with the first that has to give way on top
   Breaths breaths(context);
-  read.group.pending().for_each({}, [&](const store::Delivery& delivery) {
+  group.pending().for_each({}, [&](const store::Delivery& delivery) {
     breaths.step();
-    const bool full = read.count != 0 && idle.size() == read.count;
+    const bool full = options.count != 0 && idle.size() == options.count;
     if (delivery.delivered_ms > latest_ms || (full && !before(delivery, idle.front()))) return true;
-    if (!read.stream.contains(delivery.id)) return true;
+    if (!stream.contains(delivery.id)) return true;
     if (full) {
       std::ranges::pop_heap(idle, before);
       idle.pop_back();
@@ -384,6 +385,27 @@ bool has_new(const Stream& stream, const ConsumerGroup& group) {
   return stream.size() > 0 && stream.last_entry() > group.last_id();
 }
 
+void need_group_read(Context& context, const ReadOptions& options, std::string_view key, StreamId start,
+                     Breaths& breaths) {
+  Stream* stream = nullptr;
+  if (!find_stream_for_change(context, key, stream) || entries_surely_fit(context, *stream, options.count)) return;
+  ConsumerGroup& group = *stream->find_group(options.group);
+  std::uint64_t entries = 0;
+  const auto need_one = [&](const auto& pending) {
+    need_entries(context, Stream::Cursor(*stream, pending.id, pending.id), 1, breaths);
+    return ++entries != options.count;
+  };
+  if (start != kNew) {
+    const store::Consumer* const consumer = group.find_consumer(options.consumer);
+    if (consumer != nullptr && start.increment()) consumer->owned.for_each(start, need_one);
+    return;
+  }
+  if (options.min_idle_ms && !std::ranges::all_of(find_idle(context, *stream, group, options), need_one)) return;
+  start = group.last_id();
+  if (start.increment())
+    need_entries(context, Stream::Cursor(*stream, start, store::kStreamIdMax), options.count, breaths);
+}
+
 // Returns the value of the last CLAIM option of a valid XREADGROUP.
 std::optional<std::uint64_t> claim_option_of(std::span<const std::string_view> arguments) {
   std::optional<std::uint64_t> min_idle_ms;
@@ -427,8 +449,11 @@ void xreadgroup(Context& context) {
   const std::optional<std::vector<StreamId>> starts = group_starts_of(context, *options);
   if (!starts) return;
   ReadReply reply(context.reply);
-  ReplyBound bound(context);
+  ReplyBound bound(context, /*is_announced=*/true);
   Breaths breaths(context);
+  for (std::size_t i = 0; i < options->streams && context.memory_left != kNoTransientMax; ++i, breaths.step()) {
+    need_group_read(context, *options, context.argument(options->first_key + i), (*starts)[i], breaths);
+  }
   std::optional<std::int64_t> min_idle_ms = options->min_idle_ms;
   for (std::size_t i = 0; i < options->streams; ++i) {
     breaths.step();
@@ -446,7 +471,7 @@ void xreadgroup(Context& context) {
       continue;
     }
     const std::vector<store::Delivery> idle =
-        read.min_idle_ms ? find_idle(context, read) : std::vector<store::Delivery>();
+        read.min_idle_ms ? find_idle(context, *stream, group, *options) : std::vector<store::Delivery>();
     if (idle.empty() && !has_new(*stream, group)) continue;
     reply.begin(key);
     answer_new(context, read, idle);

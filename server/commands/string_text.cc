@@ -1,6 +1,6 @@
 #include "server/commands/string_text.h"
 
-#include <algorithm>
+#include <functional>
 
 #include "resp/number.h"
 #include "server/commands/arguments.h"
@@ -47,25 +47,10 @@ void StringText::answer(Context& context) {
 // A long string is gathered in the reply itself, breathing: to copy it once more would take as long, in one go.
 [[gnu::noinline]] void StringText::answer_range(Context& context, std::size_t first, std::size_t count) {
   if (key_->is_integer() || key_->is_inline()) return context.reply.bulk(view().substr(first, count));
-  reserve_reply(context, count + 32);
-  std::string& reply = context.reply.out();
-  reply.append("$").append(std::to_string(count)).append("\r\n");
-  static_cast<const store::LongString*>(key_->object())->read(first, count, reply);
-  reply.append("\r\n");
-}
-
-void reserve_reply(Context& context, std::size_t more) {
-  constexpr std::size_t kPiece = std::size_t{1} << 20;
-  std::string& reply = context.reply.out();
-  if (reply.capacity() - reply.size() >= more) return;
-  if (reply.size() <= kPiece) return reply.reserve(reply.size() + more);
-  std::string larger;
-  larger.reserve(std::max(reply.size() + more, 2 * reply.capacity()));
-  while (larger.size() < reply.size()) {
-    context.breather.breathe();
-    larger.append(reply, larger.size(), kPiece);
-  }
-  reply.swap(larger);
+  const auto fill = [&](std::string& out) {
+    static_cast<const store::LongString*>(key_->object())->read(first, count, out);
+  };
+  context.reply.long_bulk(count, std::cref(fill), [&context] { context.breather.breathe(); });
 }
 
 }  // namespace redraft::commands

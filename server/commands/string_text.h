@@ -41,7 +41,4 @@ class StringText {
   std::string scratch_;
 };
 
-// Room for so many bytes more. A reply that grew by itself would be copied in one go; here it breathes.
-void reserve_reply(Context& context, std::size_t more);
-
 }  // namespace redraft::commands

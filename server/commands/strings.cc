@@ -20,6 +20,7 @@ namespace {
 bool answer_string(Context& context, std::string_view key) {
   StringText text;
   if (!text.find_or_answer(context, key)) return false;
+  if (context.applying) context.need_reply(text.size());
   text.answer(context);
   return true;
 }
@@ -88,7 +89,10 @@ void set_command(Context& context) {
     if ((options->get || options->condition.given()) && !text.find_or_answer(context, plan.key)) return;
     const bool compares = text.present() && !options->only_if_absent;
     if (compares && !check_digest(context, options->condition)) return;
-    if (options->get) text.answer(context);
+    if (options->get) {
+      context.need_reply(text.size());
+      text.answer(context);
+    }
     if (!holds(context, text, options->condition)) {
       if (!options->get) context.reply.null();
       return;
@@ -171,6 +175,7 @@ void getex(Context& context) {
     deadline_ms = deadline_argument(context, options->deadline_argument, options->deadline);
     if (!deadline_ms) return;
   }
+  context.need_reply(text.size());
   text.answer(context);
   if (deadline_ms && options->absolute() && is_past(context, static_cast<std::int64_t>(*deadline_ms))) {
     delete_key(context, key);
@@ -184,38 +189,17 @@ void getex(Context& context) {
   }
 }
 
-namespace {
-
-constexpr std::size_t kLongValue = std::size_t{1} << 20;
-
-// A reply that grows is copied, hundreds of megabytes in one go: so it gets its whole room at the first long value.
-void reserve_for_values(Context& context, std::span<const std::string_view> keys) {
-  std::size_t bytes = 0;
-  for (const std::string_view key : keys) {
-    StringText text;
-    if (text.find(context, key)) bytes += text.size() + 32;
-  }
-  if (bytes <= transient_max(context)) reserve_reply(context, bytes);
-}
-
-}  // namespace
-
 void mget(Context& context) {
   const auto keys = context.arguments.subspan(1);
   ReplyBound bound(context);
   context.reply.array(keys.size());
   Breaths breaths(context);
-  bool reserved = false;
   for (std::size_t i = 0; i < keys.size(); ++i) {
     breaths.step();
     if (!bound.check()) return bound.refuse();
     // Another type counts as nothing here, never as an error.
     StringText text;
     const bool found = text.find(context, keys[i]);
-    if (!reserved && text.size() > kLongValue) {
-      reserve_for_values(context, keys.subspan(i));
-      reserved = true;
-    }
     found ? text.answer(context) : context.reply.null();
   }
 }

@@ -10,6 +10,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/charged_execution.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/streams.h"
 
@@ -22,7 +23,9 @@ namespace {
 class Receiver {
  public:
   Receiver(Context& context, const Origin& origin)
-      : nowhere_(discarded_, resp::Writer::Protocol::kResp2), client_(context.surroundings.waiting_client(origin)) {}
+      : nowhere_(discarded_, resp::Writer::Protocol::kResp2), client_(context.surroundings.waiting_client(origin)) {
+    nowhere_.set_gate(is_storable_size);
+  }
   Receiver(const Receiver&) = delete;
   Receiver& operator=(const Receiver&) = delete;
   [[nodiscard]] resp::Writer& writer() { return client_ != nullptr ? *client_ : nowhere_; }
@@ -48,17 +51,16 @@ void answer_waiter(Context& context, const store::WaiterId& id, bool has_run, Wr
   const auto blocked = sessions.unblock(id);
   if (!asked && !blocked) return write(receiver.writer());
   const bool resp3 = asked ? asked->resp3 : blocked->resp3;
-  std::string text;
-  resp::Writer reply(text, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  write(reply);
+  StoredReply reply(receiver.writer(), resp3);
+  write(reply.writer);
   const std::uint64_t token = context.index + context.store.shards().token_base;
-  if (asked && has_run) ids.add(asked->id, token, resp3, text);
+  if (asked && has_run) ids.add(asked->id, token, resp3, reply.text_for_id());
   if (store::SessionTable::Session* const session =
           blocked ? sessions.open({blocked->term, id.connection}, 0) : nullptr) {
-    sessions.add(*session, id.number, text);
+    sessions.add(*session, id.number, reply.writer, reply.start);
     session->token = token;
   }
-  receiver.writer().raw(text);
+  receiver.writer().take(reply.writer);
 }
 
 // Whether the key now holds what the waiter waits for, so that its command will be answered. XREADGROUP also ends with
@@ -119,9 +121,8 @@ void serve(Context& context, const store::Waiter& waiter, resp::Writer& reply) {
   served.level = context.level;
   served.applying = true;
   served.may_block = false;
-  if (context.budget == nullptr || !context.budget->refunds_ordinary_writes()) return run_alone(served);
-  served.budget = context.budget;
-  run_refunding(served, run_alone);
+  if (context.budget != nullptr && context.budget->refunds_ordinary_writes()) served.budget = context.budget;
+  run_within(served, request_memory_max(context), [](Context& pop) { run_refunding(pop, run_alone); });
 }
 
 void serve(Context& context, const store::Waiter& waiter) {

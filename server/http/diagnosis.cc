@@ -333,6 +333,13 @@ class Diagnosis {
   }
 
   void check_resources() {
+    const double data_max = info_.number("raft_data_memory_max");
+    const bool maxmemory_is_lower = info_.number("maxmemory") > 0 && info_.number("maxmemory") <= data_max;
+    if (data_max > 0 && !maxmemory_is_lower && info_.number("used_memory_dataset") > kFullMemory * data_max) {
+      add(Severity::kWarning, "The data use more than 90 % of the memory that this node has for them.",
+          fmt::format("Writes are refused at data-memory-max, which is {}. Delete keys, or add memory or a shard.",
+                      size_text(data_max)));
+    }
     const double machine = machine_memory();
     if (machine > 0 && info_.number("used_memory_rss") > kFullMemory * machine) {
       add(Severity::kWarning, "This node uses more than 90 % of its machine's memory.",
@@ -368,6 +375,9 @@ class Diagnosis {
     } else if (refused == "min-replicas") {
       add(Severity::kSevere, "Writes are refused: fewer replicas are reachable than min-replicas-to-write.",
           "Start the nodes that are down, or lower min-replicas-to-write.");
+    } else if (refused == "data-memory-max") {
+      add(Severity::kWarning, "data-memory-max is reached: writes that need memory are refused.",
+          "Delete keys, add memory or a shard, or set maxmemory with a maxmemory-policy that evicts.");
     } else if (refused == "maxmemory") {
       add(Severity::kWarning, "maxmemory is reached: writes that need memory are refused.",
           "Raise maxmemory, delete keys, or choose a maxmemory-policy.");

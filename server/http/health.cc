@@ -22,8 +22,8 @@ Check unlisted(std::string name, bool fails, std::string error) {
 Check check_writes(const Info& info) {
   Check check{.name = "writes", .always_listed = false};
   const std::string_view refused = info.text("raft_writes_refused");
-  if (refused == "maxmemory") {
-    check.warning = "maxmemory is reached";
+  if (refused == "maxmemory" || refused == "data-memory-max") {
+    check.warning = fmt::format("{} is reached", refused);
   } else if (!refused.empty() && refused != "no") {
     check.error = fmt::format("writes are refused ({})", refused);
   } else if (info.text("cluster_enabled") == "0" && info.text("role") == "slave") {

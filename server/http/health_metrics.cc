@@ -35,7 +35,8 @@ void add_health_metrics(const Info& info, const std::string& read_error, Exposit
   page.family("redraft_ready_check", "gauge", "Whether a check of /readyz passes.");
   for (const Check& check : checks) page.sample({{"check", check.name}}, check.error.empty() ? 1 : 0);
   page.family("redraft_writes_refused", "gauge", "Whether this node refuses writes for this reason.");
-  for (const std::string_view reason : {"disk-full", "no-commits", "diverged", "min-replicas", "maxmemory"}) {
+  for (const std::string_view reason :
+       {"disk-full", "no-commits", "diverged", "min-replicas", "maxmemory", "data-memory-max"}) {
     page.sample({{"reason", reason}}, info.text("raft_writes_refused") == reason ? 1 : 0);
   }
   page.family("redraft_weak_setting", "gauge", "Whether the value of this setting weakens a guarantee.");

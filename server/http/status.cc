@@ -92,6 +92,7 @@ void add_memory(const Info& info, Json& json) {
   json.name("memory").begin_object();
   json.name("data_bytes").number(static_cast<std::uint64_t>(info.number("used_memory_dataset")));
   json.name("max_bytes").number(static_cast<std::uint64_t>(info.number("maxmemory")));
+  json.name("data_max_bytes").number(static_cast<std::uint64_t>(info.number("raft_data_memory_max")));
   json.name("index_bytes").number(static_cast<std::uint64_t>(info.number("search_used_memory_indexes")));
   json.name("index_max_bytes").number(static_cast<std::uint64_t>(info.number("search_memory_max")));
   json.name("policy").text(info.text("maxmemory_policy"));

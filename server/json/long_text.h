@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/grow_buffer.h"
 #include "server/json/budget.h"
 
 namespace redraft::json {
@@ -30,10 +31,9 @@ inline void reserve_more(std::string& to, std::size_t bytes, const Budget* budge
   if (size <= kSliceBytes) {
     if (size > to.capacity()) to.reserve(size);
   } else if (size + size / 16 > to.capacity()) {
-    std::string larger;
-    larger.reserve(std::max(size + size / 8, 2 * to.size()));
-    for_each_slice(to, budget, [&](std::string_view slice) { larger += slice; });
-    to.swap(larger);
+    grow_buffer(to, size + size / 8, [budget] {
+      if (budget != nullptr) budget->yield();
+    });
   }
 }
 

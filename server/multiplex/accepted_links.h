@@ -29,6 +29,9 @@ class AcceptedLinks {
   // These have the same meaning as in Multiplexer.
   void deliver();
   void flush();
+  void limit_credit(std::uint64_t bytes) {
+    for (Link& link : links_) link.streams->limit_credit(bytes / links_.size());
+  }
   [[nodiscard]] bool has_work() const;
   [[nodiscard]] bool all_written() const;
   // Delivers the available input from outside the event loop, even from inside a stream's callback.

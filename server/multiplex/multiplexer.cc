@@ -27,6 +27,7 @@ class Multiplexer::Stream final : public ByteStream {
   ~Stream() override {
     if (link_ == nullptr) return;
     if (sending_ != Sending::kRefused) append_header(link_->output_, FrameKind::kClose, id_);
+    link_->extra_credit_ -= window_ - kFirstCredit;
     link_->streams_.erase(id_);
   }
 
@@ -121,6 +122,7 @@ class Multiplexer::Stream final : public ByteStream {
 
   void leave_link() {
     heard_ms_ = link_->heard_ms_;
+    link_->extra_credit_ -= window_ - kFirstCredit;
     std::exchange(link_, nullptr)->streams_.erase(id_);
     sending_ = Sending::kRefused;
     discard_output();
@@ -148,9 +150,14 @@ class Multiplexer::Stream final : public ByteStream {
   }
 
   void pass_on(std::string_view data) {
-    const std::size_t growth = data.size() >= kBulkPiece ? std::min(data.size(), kCreditMax - window_) : 0;
-    window_ += growth;
-    uncredited_ += data.size() + growth;
+    const std::size_t before = window_;
+    if (link_->extra_credit_ > link_->extra_credit_max_) {
+      window_ -= std::min(data.size(), window_ - kFirstCredit);
+    } else if (data.size() >= kBulkPiece) {
+      window_ += std::min(data.size(), kCreditMax - window_);
+    }
+    link_->extra_credit_ += window_ - before;
+    uncredited_ += data.size() + window_ - before;
     if (uncredited_ >= kFirstCredit / 2 && !input_has_ended_) {
       append_header(link_->output_, FrameKind::kCredit, id_, std::exchange(uncredited_, 0));
     }

@@ -46,6 +46,8 @@ class Multiplexer final : private ByteStream::Owner {
   // The proxy calls this ten times a second. Both ends pause their heartbeats, and ignore silence, once no client has
   // depended on the link for a second. Any data resumes them.
   void note_need(bool is_needed);
+  // Limits the credit of all streams together beyond kFirstCredit each, because a paused stream buffers its credit.
+  void limit_credit(std::uint64_t bytes) { extra_credit_max_ = bytes; }
   // Ends all streams. The node's end discards their undelivered input, so that no request runs from now on.
   void end(End how);
 
@@ -76,6 +78,8 @@ class Multiplexer final : private ByteStream::Owner {
   std::optional<End> end_;
   std::map<StreamId, Stream*> streams_;
   StreamId last_id_ = 0;
+  std::uint64_t extra_credit_ = 0;
+  std::uint64_t extra_credit_max_ = ~std::uint64_t{0};
 
   FrameDecoder decoder_;
   std::string first_input_;

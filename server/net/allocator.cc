@@ -1,6 +1,13 @@
 #include "server/net/allocator.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
 #include <cstddef>
+#include <cstdlib>
 #include <string_view>
 
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value, std::size_t new_size)
@@ -9,13 +16,16 @@ extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argu
     __attribute__((weak));
 
 // All threads and sizes share one arena. Otherwise the space that the clients' buffers once needed is lost to the data,
-// and a node with a memory limit fails long before it has used that much.
+// and a node with a memory limit fails long before it has used that much. As in Redis, large blocks get no extra page.
 extern "C" {
-const char* malloc_conf = "narenas:1,oversize_threshold:0";
+const char* malloc_conf = "narenas:1,oversize_threshold:0,cache_oblivious:false";
 }
 
 namespace redraft::net {
 namespace {
+
+std::atomic<std::uint64_t> usable_memory = 0;
+std::atomic<std::uint64_t> lowest_since_purge = 0;
 
 std::uint64_t statistic(const char* name) {
   std::size_t value = 0;
@@ -34,6 +44,38 @@ std::uint64_t allocated_bytes() {
 
 std::uint64_t heap_address_space() {
   return statistic("stats.mapped") + statistic("stats.retained");
+}
+
+std::uint64_t active_bytes() {
+  return statistic("stats.active");
+}
+
+std::uint64_t metadata_bytes() {
+  return statistic("stats.metadata");
+}
+
+// The first call comes after the process's last fork.
+std::uint64_t anonymous_bytes() {
+  static const int statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  std::array<char, 128> text{};
+  if (pread(statm, text.data(), text.size() - 1, 0) <= 0) return 0;
+  std::array<std::uint64_t, 3> pages{};  // mapped, resident, and of files
+  char* next = text.data();
+  for (std::uint64_t& count : pages) count = std::strtoull(next, &next, 10);
+  return (pages[1] - pages[2]) * static_cast<std::uint64_t>(getpagesize());
+}
+
+void set_usable_memory(std::uint64_t bytes) {
+  usable_memory = bytes;
+}
+
+void return_free_pages(std::uint64_t coming) {
+  if (mallctl == nullptr || usable_memory == 0) return;
+  const std::uint64_t resident = anonymous_bytes();
+  lowest_since_purge = std::min(lowest_since_purge.load(), resident);
+  if (resident + coming < (lowest_since_purge + usable_memory) / 2) return;
+  mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
+  lowest_since_purge = anonymous_bytes();
 }
 
 std::string allocator_name() {

@@ -13,6 +13,18 @@ namespace redraft::net {
 // as recent as the last call of `allocated_bytes`.
 [[nodiscard]] std::uint64_t heap_address_space();
 
+// Return the bytes of the pages that hold allocations, and of jemalloc's own data. They are as recent as that figure.
+[[nodiscard]] std::uint64_t active_bytes();
+[[nodiscard]] std::uint64_t metadata_bytes();
+
+// jemalloc keeps freed pages for ten seconds, and a container's limit counts them. `return_free_pages` returns them to
+// the system if the process, with `coming` more bytes, has used half of the memory that was free after the last time.
+// It takes one system call otherwise, and allocates nothing. Any thread may call it.
+void set_usable_memory(std::uint64_t bytes);
+void return_free_pages(std::uint64_t coming = 0);
+// Returns the resident memory that is not backed by files.
+[[nodiscard]] std::uint64_t anonymous_bytes();
+
 // Returns "jemalloc-" with its version, or "libc".
 [[nodiscard]] std::string allocator_name();
 

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <new>
 
+#include "server/net/allocator.h"
+
 // The first access to each page causes a page fault. With 4 KiB pages, the faults for a 100 MB value take longer than
 // copying it, and no other client is served meanwhile. So large blocks request 2 MiB huge pages, where the kernel
 // provides them on demand (/sys/kernel/mm/transparent_hugepage/enabled). Redis avoids huge pages because it forks; this
@@ -30,8 +32,10 @@ void* operator new(std::size_t size) {
     if (handler == nullptr) throw std::bad_alloc();
     handler();
   }
-  if (size >= 2 * kHugePage) [[unlikely]]
+  if (size >= 2 * kHugePage) [[unlikely]] {
+    redraft::net::return_free_pages(size);
     request_huge_pages(block, size);
+  }
   return block;
 }
 

@@ -73,6 +73,17 @@ replica::local::ProcessView read_process_view() {
   view.usable_memory_bytes = std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX));
   apply_limit(RLIMIT_DATA, mapped.data, view);
   apply_limit(RLIMIT_AS, mapped.total, view);
+  set_usable_memory(view.usable_memory_bytes);
+  return_free_pages();
+  view.footprint_bytes = anonymous_bytes();
+  if (const std::uint64_t active = active_bytes(); active != 0) {
+    constexpr std::uint64_t kOutsideHeap = std::uint64_t{4} << 20;  // stacks and static data
+    // ulimit also counts the pages that were never touched.
+    const bool has_ulimit = view.mappable_bytes != UINT64_MAX;
+    view.footprint_bytes =
+        std::min(has_ulimit ? UINT64_MAX : view.footprint_bytes, active + metadata_bytes() + kOutsideHeap);
+    view.fragmented_bytes = active - std::min(active, view.allocator_allocated_bytes);
+  }
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
     view.user_cpu_us = to_microseconds(usage.ru_utime);

@@ -408,6 +408,7 @@ void Server::pump() {
   if (now.monotonic_us < polled_us_ + kPumpInterval_us) return;
   pumping_ = true;
   now_ = now;
+  return_free_pages();
   poll_peers();
   replica_->advance(now_);
   send_out();

@@ -162,6 +162,7 @@ class Server final : public replica::Host, private ClientSink {
   void count_output_limit() override { ++replica_->statistics().output_limit_disconnections; }
   void count_evicted() override { ++replica_->statistics().evicted_clients; }
   std::uint64_t clients_memory_max() override { return replica_->clients_memory_max(); }
+  std::uint64_t buffer_bytes_max() override { return replica_->buffer_bytes_max(); }
 
   void end_turn();
   void peers_ready();

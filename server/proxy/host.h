@@ -33,8 +33,8 @@ class Host {
   [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
   [[nodiscard]] virtual std::uint64_t wall_ms() const = 0;
   [[nodiscard]] virtual std::uint64_t random_number() = 0;
-  // Returns false if the machine lacks the memory for buffers of this size to grow.
-  [[nodiscard]] virtual bool has_room_for(std::size_t bytes) const = 0;
+  // Returns the memory that the machine has left for clients. With `is_fresh` false, the last result will do.
+  [[nodiscard]] virtual std::uint64_t free_memory(bool is_fresh) = 0;
   virtual void warn(const std::string& line) = 0;
 
   // These return null if they fail at once. `address` is host:port, and `connected` is called from the event loop.

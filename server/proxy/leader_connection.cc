@@ -50,6 +50,7 @@ void LeaderConnection::on_data(std::string_view bytes) {
   proxied_.set_time(trusted_ms_);
   try {
     proxied_.set_client_unread(client_.unread());
+    proxied_.set_lacks_memory(upstream_.lacks_memory);
     proxied_.from_leader(bytes);
   } catch (const std::exception& error) {
     leader_->read(false);

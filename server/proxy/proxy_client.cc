@@ -164,7 +164,9 @@ void ProxyClient::exchange() {
   ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
   upstream_.unchecked_bytes += held - std::min(held, held_);
   upstream_.held += held - std::exchange(held_, held);
-  if (upstream_.unchecked_bytes >= Upstream::kBytesPerCheck) upstream_.check_memory();
+  if (upstream_.unchecked_bytes < Upstream::kBytesPerCheck) return;
+  upstream_.check_memory();
+  if (held > std::max(upstream_.host.free_memory(false), kUnansweredMin)) give_up("its buffers exceed the free memory");
 }
 
 // Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.

@@ -44,8 +44,13 @@ std::uint64_t SocketHost::random_number() {
   return net::random_seed();
 }
 
-bool SocketHost::has_room_for(std::size_t bytes) const {
-  return net::read_process_view().has_room_for_buffer(bytes);
+std::uint64_t SocketHost::free_memory(bool is_fresh) {
+  if (is_fresh || !free_memory_) {
+    const replica::local::ProcessView process = net::read_process_view();
+    const std::uint64_t free = std::min(process.free_bytes(), process.mappable_bytes);
+    free_memory_ = free - std::min(free, process.reserve_bytes() / 4);
+  }
+  return *free_memory_;
 }
 
 void SocketHost::warn(const std::string& line) {

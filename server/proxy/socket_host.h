@@ -33,7 +33,7 @@ class SocketHost final : public Host {
   [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }
   [[nodiscard]] std::uint64_t wall_ms() const override;
   [[nodiscard]] std::uint64_t random_number() override;
-  [[nodiscard]] bool has_room_for(std::size_t bytes) const override;
+  [[nodiscard]] std::uint64_t free_memory(bool is_fresh) override;
   void warn(const std::string& line) override;
   [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override;
   [[nodiscard]] std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) override;
@@ -53,6 +53,7 @@ class SocketHost final : public Host {
   const std::string node_;
   net::SocketGroup sockets_;
   std::map<std::pair<std::string, std::uint16_t>, Name> names_;
+  std::optional<std::uint64_t> free_memory_;
 };
 
 }  // namespace redraft::proxy

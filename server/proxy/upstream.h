@@ -61,7 +61,7 @@ struct Upstream {
   static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
   void check_memory() {
     unchecked_bytes = 0;
-    lacks_memory = !host.has_room_for(held);
+    lacks_memory = held >= host.free_memory(true) / 4;  // a buffer is copied when it grows and when it is passed on
   }
 };
 

@@ -158,7 +158,7 @@ class ApplyRecord {
   }
 
  private:
-  static constexpr std::uint64_t kVersion = 4;
+  static constexpr std::uint64_t kVersion = 5;  // a node that an older release has halted tries again
   static constexpr std::uint64_t kUnknown = ~std::uint64_t{0};
   static constexpr std::uint64_t kNodeSlots = 64;
   // A step is a position in applying the log, packed into one word so that a kill cannot tear it. The high bits hold

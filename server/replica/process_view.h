@@ -26,6 +26,9 @@ struct ProcessView {
   std::uint64_t usable_memory_bytes = 0;  // the machine's memory, or a lower limit of the control group or of ulimit
   std::uint64_t mappable_bytes = UINT64_MAX;  // the address space that ulimit leaves for new mappings
   std::uint64_t allocator_allocated_bytes = 0;
+  // The resident memory without files, and without the free pages that the allocator can return at any time.
+  std::uint64_t footprint_bytes = 0;
+  std::uint64_t fragmented_bytes = 0;  // the part of it that is free, but only for blocks of certain sizes
   std::uint64_t user_cpu_us = 0;
   std::uint64_t system_cpu_us = 0;
   std::uint64_t kept_sockets = 0;    // cached connections to other servers, for the next MIGRATE
@@ -45,18 +48,11 @@ struct ProcessView {
     return allocator_allocated_bytes != 0 ? allocator_allocated_bytes : resident_bytes;
   }
   [[nodiscard]] std::uint64_t free_bytes() const {
-    return usable_memory_bytes - std::min(usable_memory_bytes, used_bytes());
+    return usable_memory_bytes - std::min(usable_memory_bytes, footprint_bytes);
   }
-  // Returns true if the process can use that much more, and still keep a reserve for the log and for snapshots.
-  [[nodiscard]] bool has_room_for(std::uint64_t bytes) const {
-    return usable_memory_bytes == 0 || bytes + reserve_bytes() <= free_bytes();
-  }
-  // The same for a large buffer, which the allocator's free pieces may be too small for.
-  [[nodiscard]] bool has_room_for_buffer(std::uint64_t bytes) const {
-    return has_room_for(bytes) && bytes + reserve_bytes() <= mappable_bytes;
-  }
+  // Returns the memory that the data leave free (docs/operate/sizing.md).
   [[nodiscard]] std::uint64_t reserve_bytes() const {
-    constexpr std::uint64_t kReserveMin = std::uint64_t{64} << 20;
+    constexpr std::uint64_t kReserveMin = std::uint64_t{128} << 20;
     return std::min(std::max(usable_memory_bytes / 8, kReserveMin), usable_memory_bytes / 2);
   }
 };

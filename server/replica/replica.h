@@ -80,6 +80,7 @@ class Replica {
 
   // maxmemory-clients in bytes, a percentage of the cluster's maxmemory included; 0: no limit.
   [[nodiscard]] std::uint64_t clients_memory_max();
+  [[nodiscard]] std::uint64_t buffer_bytes_max();
 
   // Peers. `frame` is one whole frame without its length prefix; the buffer stays alive as long as an entry of it does.
   // `refused`: dialling got ECONNREFUSED, so no process listens there. `garbled`: the link was closed since what came

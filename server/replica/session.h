@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -13,6 +14,7 @@
 
 #include "base/ring.h"
 #include "resp/parser.h"
+#include "resp/reply_scanner.h"
 #include "resp/writer.h"
 #include "server/commands/command.h"
 #include "server/commands/memory/memory_demand.h"
@@ -59,6 +61,7 @@ enum class Hold : std::uint16_t {
   kOutcome = 2048,       // a proxy waits to learn which requests of an earlier connection have run
   kBecomingLink = 4096,  // the host takes the connection over as a proxy's link
   kLeaving = 8192,       // no further request runs, and the input is discarded (Closer::dismiss)
+  kBudget = 16384,       // a large request or reply waits for its turn (ClientBudget)
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -111,6 +114,7 @@ struct Transaction {
   std::optional<std::uint32_t> selected_db;  // by the last valid SELECT among them, for ACL checks
   std::string commands;
   redraft::commands::MemoryDemand demand;  // of all queued commands
+  std::uint64_t reply_bytes = 0;           // an estimate
 };
 
 // A queued node-local command that has a password among its arguments. The transaction, which may be logged, holds a
@@ -157,6 +161,17 @@ struct TrackingState {
   bool broken_redirect = false;            // an invalidation could not be delivered: the other client is gone
   std::uint64_t read_after_batch = 0;      // the batch of the client's last write before its last read
   std::vector<std::string_view> prefixes;  // sorted; `Tracking` owns the bytes, once for all clients
+};
+
+// A connection's place in the memory budget of all clients (ClientBudget).
+struct BudgetUse {
+  enum class Turn : std::uint8_t { kNone, kGiven, kLastTry };
+  Turn turn = Turn::kNone;
+  std::uint32_t stalled_s = 0;
+  std::uint64_t moved_bytes = 0;  // sent and received until a second ago
+  std::size_t name_bytes = 0;     // of its channels
+  std::size_t watched_bytes = 0;
+  std::optional<resp::ReplyScanner> skipped;  // finds the end of a request that is too large
 };
 
 // One client connection as the replica sees it: bytes in, requests whose replies are outstanding, bytes out, and the
@@ -246,6 +261,7 @@ class Session {
   bool notify_host_after_input =
       false;                  // call Host::output_ready after dispatching requests, even if there is no output
   bool input_drained = true;  // `input` holds no complete request
+  bool evicted = false;       // the host closes the connection without its replies, as it does if the writer omits
   // With `redirect-mode proxy`, the first request shows whether the client is another node's proxy, which stays. Any
   // other client is held, and the host passes it on to this node's proxy.
   bool may_move_to_proxy = false;
@@ -271,6 +287,7 @@ class Session {
   std::string arena;  // arguments and replies of `pending`, emptied when that is
   WriteProgress writes;
   ShardWait shard_wait;
+  BudgetUse budget;
   std::uint64_t command_number = 0;  // of the request that was dispatched last, counted from 1
   bool silent = false;               // the request being dispatched gets no reply
   bool closing = false;              // no more input; close once `pending` is empty
@@ -318,19 +335,14 @@ class Session {
   [[nodiscard]] bool subscribed() const { return subscriptions != nullptr; }
   // Returns whether CLIENT CACHING was called, and resets that: it applies only to the next command or transaction.
   bool consume_caching() { return tracking != nullptr && std::exchange(tracking->caching, false); }
-  // What the connection holds: the figure of maxmemory-clients and of CLIENT LIST's tot-mem. Names of channels and keys
-  // are counted by their number, so that this costs nothing.
+  // What the connection holds: the figure of maxmemory-clients and of CLIENT LIST's tot-mem.
   [[nodiscard]] std::size_t memory() const {
-    constexpr std::size_t kPerName = 64;
-    std::size_t names = watched.size();
-    if (subscriptions != nullptr) {
-      names += subscriptions->channels.size() + subscriptions->patterns.size() + subscriptions->shard_channels.size();
-    }
     constexpr std::size_t kPerPrefix = sizeof(std::string_view) + sizeof(SessionId);
     const std::size_t prefixes = tracking != nullptr ? tracking->prefixes.size() : 0;
     return sizeof(Session) + input.capacity() + arena.capacity() + output_.capacity() + output_at_host +
-           transaction.commands.capacity() + withheld_bytes + pending.size() * sizeof(Pending) + names * kPerName +
-           prefixes * kPerPrefix;
+           transaction.commands.capacity() + withheld_bytes + pending.size() * sizeof(Pending) +
+           watched.size() * 3 * sizeof(Watched) + budget.watched_bytes + prefixes * kPerPrefix + budget.name_bytes +
+           parser.memory();
   }
 
   std::uint32_t db = 0;

@@ -161,7 +161,7 @@ class ReplyWriter {
   ReplyWriter(lua_State* lua, resp::Writer& reply)
       : lua_(lua),
         reply_(reply),
-        start_(reply.out().size()),
+        start_(reply.size()),
         resp2_(Machine::of(lua).protocol == resp::Writer::Protocol::kResp2) {}
 
   void write() {
@@ -197,14 +197,12 @@ class ReplyWriter {
   void write_bulk(std::string_view bytes) {
     constexpr std::size_t kPieceSize = std::size_t{1} << 20;
     if (bytes.size() <= kPieceSize) return reply_.bulk(bytes);
-    std::string& out = reply_.out();
-    out.reserve(out.size() + bytes.size() + 32);
-    out.append("$").append(std::to_string(bytes.size())).append("\r\n");
-    for (std::size_t at = 0; at < bytes.size(); at += kPieceSize) {
-      out.append(bytes.substr(at, kPieceSize));
-      static_cast<void>(Machine::of(lua_).outside()->go_on());  // the script is over: there is nothing to kill
-    }
-    out.append("\r\n");
+    // The script is over, so there is nothing to kill.
+    const auto yield = [this] { static_cast<void>(Machine::of(lua_).outside()->go_on()); };
+    const auto fill = [&](std::string& out) {
+      for (std::size_t at = 0; at < bytes.size(); at += kPieceSize, yield()) out.append(bytes.substr(at, kPieceSize));
+    };
+    reply_.long_bulk(bytes.size(), fill, yield);
   }
 
   // What a script returns may name one table many times in another, and so be far larger than its memory.
@@ -213,7 +211,7 @@ class ReplyWriter {
     machine.charge(lua_, 2);
     nominal_bytes_ +=
         lua_type(lua_, -1) == LUA_TNUMBER ? 3 + resp::int64_text_size(truncated(lua_tonumber(lua_, -1))) : 4;
-    if ((machine.exact() ? nominal_bytes_ : reply_.out().size() - start_) > machine.memory_max())
+    if ((machine.exact() ? nominal_bytes_ : reply_.size() - start_) > machine.memory_max())
       machine.end(Ending::kMemory);
     machine.check_ended(lua_);
   }

@@ -94,18 +94,18 @@ std::optional<IdempotencyTable::Id> IdempotencyTable::find(std::uint64_t hash, s
   return std::nullopt;
 }
 
-void IdempotencyTable::add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply) {
+void IdempotencyTable::add(const Id& id, std::uint64_t index, bool resp3, std::optional<std::string_view> reply) {
   Second& made = seconds_[id.made_ms / 1000];
   if (!made.places.emplace(id.hash, made.dropped + made.replies.size()).second) return;
   append_little(made.ids, id.hash);
   ++count_;
   const std::size_t before = made.replies.size();
   put_number(made.replies, index);
-  if (reply.size() > kReplyMax) {
+  if (!reply || reply->size() > kReplyMax) {
     put_number(made.replies, 0);
   } else {
-    put_number(made.replies, 2 * (reply.size() + 1) + (resp3 ? 1 : 0));
-    made.replies += reply;
+    put_number(made.replies, 2 * (reply->size() + 1) + (resp3 ? 1 : 0));
+    made.replies += *reply;
   }
   reply_bytes_ += made.replies.size() - before;
   if (reply_bytes_ > kRepliesMax) drop_replies(0);

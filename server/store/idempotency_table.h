@@ -51,7 +51,7 @@ class IdempotencyTable {
   // Finds an id that has no timestamp of its own and was therefore added with the time of its use. Returns the newest
   // id with this hash since `since_ms`.
   [[nodiscard]] std::optional<Id> find(std::uint64_t hash, std::uint64_t since_ms) const;
-  void add(const Id& id, std::uint64_t index, bool resp3, std::string_view reply);
+  void add(const Id& id, std::uint64_t index, bool resp3, std::optional<std::string_view> reply);
   // Drops the ids that are too old or too many. Call it for every entry, before its commands.
   void forget(std::uint64_t now_ms, Policy policy = Policy::kSeparateLimits);
 

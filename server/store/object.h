@@ -47,6 +47,9 @@ struct Shared {
   bool walking = false;
   Epoch epoch = 1;
   std::string walked;  // records not yet taken by the walk's owner
+  std::uint64_t abandoned_bytes = 0;  // of the values that are deleted, but that the walk still needs
+  // Called before a change makes a copy. The walk's owner may take the earlier copies, or end the walk.
+  std::function<void()> before_copy;
   // The numbers of objects in parts, by which their parts name them. Looked up, never iterated; an object carries none
   // of its own, since a million small ones would carry it for nothing.
   std::map<const Object*, std::uint64_t> object_numbers;
@@ -147,7 +150,11 @@ class Object {
 
  protected:
   // True when a part of that epoch must be copied before it changes.
-  [[nodiscard]] bool must_copy(Epoch part) const { return shared_.walking && in_parts && part < shared_.epoch; }
+  [[nodiscard]] bool must_copy(Epoch part) const {
+    if (!shared_.walking || !in_parts || part >= shared_.epoch) return false;
+    if (shared_.before_copy) shared_.before_copy();
+    return shared_.walking;
+  }
 
   // Calls a function of the store's ValueObserver, if it has one.
   template <class Event, class... Arguments>

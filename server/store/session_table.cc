@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "resp/number.h"
 #include "server/store/codec.h"
 
 namespace redraft::store {
@@ -36,27 +35,9 @@ void SessionTable::confirm(Session& session, std::uint64_t confirmed) {
   }
 }
 
-// Counts only what all nodes and releases agree on. Numbers can differ between nodes, as those of PUBLISH and DBSIZE
-// do, and a later release may reword an error. The result exceeds the reply's size by at most kPerReply.
-std::size_t SessionTable::charge_of(std::string_view reply) {
-  constexpr std::size_t kPerReply = 32;
-  constexpr std::size_t kPerElement = 3;
-  constexpr std::size_t kLineUnit = 1024;
-  std::size_t charge = kPerReply;
-  if (reply.size() < kLineUnit && (reply.starts_with('+') || reply.starts_with(':'))) return charge + kPerElement;
-  while (!reply.empty()) {
-    const std::string_view line = reply.substr(0, reply.find('\r'));
-    const bool has_body = line.starts_with('$') || line.starts_with('=') || line.starts_with('!');
-    const std::size_t body = has_body ? resp::parse_uint64(line.substr(1)).value_or(0) : 0;
-    const bool is_null = line == "$-1";
-    charge += kPerElement + body + line.size() / kLineUnit * kLineUnit;
-    reply.remove_prefix(std::min(reply.size(), line.size() + 2 + (has_body && !is_null ? body + 2 : 0)));
-  }
-  return charge;
-}
-
 inline std::string_view SessionTable::text_to_keep(const Session& session, std::string_view reply) const {
-  const bool fits = reply_bytes_ < kBytesMax || session.bytes + reply.size() <= kAllowance;
+  const bool fits =
+      (reply_bytes_ < kBytesMax && reply.size() <= kReplyMax) || session.bytes + reply.size() <= kAllowance;
   return fits || reply.size() <= kReplyLost.size() ? reply : kReplyLost;
 }
 

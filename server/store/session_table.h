@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "resp/writer.h"
 #include "server/store/waiters.h"
 
 namespace redraft::store {
@@ -67,6 +68,8 @@ class SessionTable {
   // Some replies cannot be deferred: those of blocked clients, of other shards, and of entries below level 5. Once the
   // table holds this many bytes, kReplyLost is stored in their place.
   static constexpr std::size_t kBytesMax = 2 * kBudget;
+  // A larger reply exists only on its client's node, and kReplyLost is stored in its place.
+  static constexpr std::size_t kReplyMax = kBudget;
   static constexpr std::string_view kReplyLost = "-INDOUBT The command has run, but its reply was lost\r\n";
 
   [[nodiscard]] const Session* find(const Key& key) const;
@@ -90,7 +93,12 @@ class SessionTable {
   }
   // Stores the reply to the newest request of an open session.
   void add(Session& session, std::uint64_t number, std::string_view reply) {
-    store(session, number, reply, charges_ ? charge_of(reply) : 0);
+    store(session, number, reply, charges_ ? kReplyCharge + resp::Writer::nominal_size(reply, kElementCharge) : 0);
+  }
+  // Stores what `reply` has written since `start`. A reply that is omitted or too large is charged all the same.
+  void add(Session& session, std::uint64_t number, const resp::Writer& reply, resp::Writer::Deferred start) {
+    store(session, number, reply.text_since(start, kReplyMax).value_or(kReplyLost),
+          charges_ ? kReplyCharge + reply.nominal_size(start, kElementCharge) : 0);
   }
   // Fills in a reply that was added empty, unless it has been confirmed.
   void complete(const Request& request, std::string_view reply);
@@ -128,10 +136,12 @@ class SessionTable {
   [[nodiscard]] bool decode(std::string_view bytes);
 
  private:
+  static constexpr std::size_t kReplyCharge = 32;
+  static constexpr std::size_t kElementCharge = 3;
+
   using Sessions = std::map<Key, Session>;
   [[nodiscard]] Session* look_up(const Key& key, std::uint64_t confirmed);
   void confirm(Session& session, std::uint64_t confirmed);
-  [[nodiscard]] static std::size_t charge_of(std::string_view reply);
   [[nodiscard]] std::string_view text_to_keep(const Session& session, std::string_view reply) const;
   void store(Session& session, std::uint64_t number, std::string_view reply, std::size_t charge);
   void set_totals(Session& session, std::size_t bytes, std::size_t charge);

@@ -185,7 +185,8 @@ Key* Store::find_for_change(std::uint32_t db, std::string_view name) {
 
 void Store::before_change(Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf) {
   if (shared_.walking) {
-    if (leaf.epoch < shared_.epoch && leaf.count > 0) write_leaf(database, slot, leaf);
+    if (shared_.before_copy) shared_.before_copy();
+    if (shared_.walking && leaf.epoch < shared_.epoch && leaf.count > 0) write_leaf(database, slot, leaf);
     if (shared_.walked.size() >= kWalkPiece) set_aside();
   }
   leaf.epoch = shared_.epoch;
@@ -259,6 +260,7 @@ void Store::discard(Object* object) {
   if (shared_.journal != nullptr && shared_.journal->keep(*object)) return;
   if (object->in_parts) {
     object->abandoned = true;
+    shared_.abandoned_bytes += object->memory();
     // It is the snapshot's memory now. If maxmemory counted it, evicting large values would free nothing.
     shared_.memory -= static_cast<std::int64_t>(object->memory());
     return;

@@ -385,7 +385,7 @@ class Store {
 
   // ---- Snapshot without fork (architecture, section 5). Between `begin_walk` and the end every part that changes is
   // copied first, so the stream of bytes is the state as it was at `begin_walk`; `Restorer` reads it.
-  void begin_walk();
+  void begin_walk(std::function<void()> before_copy = {});
   // Appends the next piece of at most kWalkPiece bytes; false when that was the last. Goes on by about `bytes` of what
   // nobody has changed yet, with the default about a millisecond of work; 0: only what is copied ahead is taken.
   [[nodiscard]] bool walk(std::string& to, std::size_t bytes = kWalkSlice);
@@ -393,6 +393,7 @@ class Store {
   [[nodiscard]] bool walking() const { return shared_.walking; }
   // Copied for the walk and not yet taken by it, in bytes.
   [[nodiscard]] std::size_t walked_ahead() const { return set_aside_bytes_ + shared_.walked.size() - walked_taken_; }
+  [[nodiscard]] std::uint64_t abandoned_bytes() const { return shared_.abandoned_bytes; }
   static constexpr std::size_t kWalkPiece = std::size_t{512} << 10;
   static constexpr std::size_t kWalkSlice = std::size_t{256} << 10;
 

@@ -19,8 +19,9 @@ void prefetch_keys(KeyTrie::Leaf& leaf) {
 
 }  // namespace
 
-void Store::begin_walk() {
+void Store::begin_walk(std::function<void()> before_copy) {
   end_walk();
+  shared_.before_copy = std::move(before_copy);
   ++shared_.epoch;
   shared_.walking = true;
   walk_databases_.clear();
@@ -37,7 +38,8 @@ void Store::begin_walk() {
 
 void Store::end_walk() {
   shared_.walking = false;
-  shared_.walked = {};
+  std::string().swap(shared_.walked);
+  shared_.abandoned_bytes = 0;
   set_aside_.clear();
   set_aside_bytes_ = 0;
   walked_taken_ = 0;
@@ -56,6 +58,7 @@ void Store::walked_object() {
   object->in_parts = false;
   shared_.object_numbers.erase(object);
   if (!object->abandoned) return;
+  shared_.abandoned_bytes -= std::min<std::uint64_t>(shared_.abandoned_bytes, object->memory());
   shared_.memory += static_cast<std::int64_t>(object->memory());  // counted again until it is freed, as all garbage
   garbage_objects_.emplace_back(object);
 }

@@ -61,9 +61,9 @@ void armget(Context& context) {
   context.reply.array(indexes.size());
   for (const std::uint64_t index : indexes) {
     if (!bound.check()) return bound.refuse();
-    const std::size_t before = context.reply.out().size();
+    const std::size_t before = context.reply.size();
     answer_array_element(context, array, index);
-    breaths.step(context.reply.out().size() - before);
+    breaths.step(context.reply.size() - before);
   }
 }
 

@@ -1,6 +1,7 @@
 #include "server/commands/json/call.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "server/commands/arguments.h"
@@ -48,7 +49,9 @@ Status check_json_depth(std::size_t containers, std::size_t depth) {
 
 bool JsonCall::check(const Status& status) {
   if (status) return true;
-  if (status.error().code == ErrorCode::kNoSpace) return context.reply.error(kOverTransientMax), false;
+  if (status.error().code == ErrorCode::kNoSpace) {
+    return context.reply.error(memory_max() < transient_max(context) ? kOverFreeMemory : kOverTransientMax), false;
+  }
   return context.reply.error("ERR " + status.error().message), false;
 }
 
@@ -86,7 +89,8 @@ bool JsonCall::find_for_change(std::string_view key, OptionalDocument& document)
 }
 
 std::uint64_t JsonCall::memory_max() const {
-  return transient_max(context);
+  return context.memory_left == kNoTransientMax ? transient_max(context)
+                                                : std::min(transient_max(context), context.memory_left / 2);
 }
 
 bool JsonCall::select(const JsonPath& path, store::JsonView document, std::vector<json::Value>& matches) {
@@ -94,19 +98,18 @@ bool JsonCall::select(const JsonPath& path, store::JsonView document, std::vecto
 }
 
 void JsonCall::reply_bulk(std::string_view bytes) {
-  std::string& out = context.reply.out();
-  json::reserve_more(out, bytes.size(), &budget);
-  if (bytes.size() <= json::kSliceBytes) return context.reply.bulk(bytes);
-  out.append("$").append(std::to_string(bytes.size())).append("\r\n");
-  json::append_long(out, bytes, &budget);
-  out += "\r\n";
+  const auto fill = [&](std::string& out) {
+    json::for_each_slice(bytes, &budget, [&out](std::string_view slice) { out += slice; });
+  };
+  context.reply.long_bulk(bytes.size(), std::cref(fill), [this] { budget.yield(); });
 }
 
 std::size_t JsonCall::reply_max() const {
-  return std::min<std::uint64_t>(transient_max(context), 2 * json::kTextMax);
+  return std::min<std::uint64_t>(memory_max(), 2 * json::kTextMax);
 }
 
 void JsonCall::refuse_reply() {
+  if (reply_max() == context.memory_left / 2) throw MemoryShortage{context.memory_left};
   context.reply.error(reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
 }
 

@@ -1,5 +1,6 @@
 // JSON.GET and JSON.MGET, which reply with JSON text.
 #include <algorithm>
+#include <functional>
 #include <set>
 
 #include "resp/number.h"
@@ -15,18 +16,17 @@ namespace {
 
 // Copies the whole document straight into the reply.
 void answer_json_root(Context& context, store::JsonView document, bool in_array) {
-  std::string& out = context.reply.out();
-  const std::size_t size = document.size() + (in_array ? 2 : 0);
-  char header[1 + resp::kIntegerTextMax + 3] = {'$'};
-  char* const end = header + 1 + resp::format_uint64(size, header + 1);
-  std::copy_n("\r\n[", 3, end);
-  out.append(header, static_cast<std::size_t>(end - header) + (in_array ? 3 : 2));
-  if (document.object() != nullptr) {
-    document.object()->encode(out);
-  } else {
-    out += document.key().inline_bytes();
-  }
-  out.append(in_array ? std::string_view("]\r\n") : std::string_view("\r\n"));
+  const auto fill = [&](std::string& out) {
+    if (in_array) out += '[';
+    if (document.object() != nullptr) {
+      document.object()->encode(out);
+    } else {
+      out += document.key().inline_bytes();
+    }
+    if (in_array) out += ']';
+  };
+  context.reply.long_bulk(document.size() + (in_array ? 2 : 0), std::cref(fill),
+                          [&context] { context.breather.breathe(); });
 }
 
 // Builds the text of a reply. A function that returns false has replied with an error.

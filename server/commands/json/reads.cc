@@ -13,7 +13,7 @@ namespace {
 class JsonRead {
  public:
   explicit JsonRead(Context& context)
-      : call(context), reply(context.reply), start_(reply.defer()), begin_(reply.out().size()) {}
+      : call(context), reply(context.reply), start_(reply.defer()), begin_(reply.size()) {}
 
   // Looks up the key at argument `i` and selects the path after it. Returns false after an error reply.
   [[nodiscard]] bool open(std::size_t i, std::size_t arguments_max) {
@@ -69,7 +69,7 @@ class JsonRead {
   std::string scratch;
 
  private:
-  [[nodiscard]] bool too_large() const { return reply.out().size() - begin_ > size_max_; }
+  [[nodiscard]] bool too_large() const { return reply.size() - begin_ > size_max_; }
 
   resp::Writer::Deferred start_;
   std::size_t begin_;

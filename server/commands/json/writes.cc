@@ -314,6 +314,7 @@ void json_arrpop(Context& context) {
     write.edits->remove(element, element);
     std::string text;
     element.append_text(text, &write.call.budget);
+    context.need_reply(2 * text.size());
     return JsonWrite::Outcome{.text = write.edits->keep(std::move(text))};
   });
 }

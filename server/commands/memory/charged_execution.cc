@@ -104,12 +104,19 @@ std::int64_t uncharged_growth(Context& context, void (*run)(Context&)) {
 
 void execute_charging_net_growth(Context& context) {
   const Command& command = *context.command;
-  if (context.from_script) {
-    const std::uint64_t bytes =
-        command.growth == Growth::kUnchecked ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
-    if (bytes != 0 && !demand_fits(context, bytes)) return;
+  const std::uint64_t bytes =
+      command.growth == Growth::kUnchecked ? kNominalPendingBytes : memory_demand(command, context.arguments).bytes;
+  if (context.from_script && bytes != 0 && !demand_fits(context, bytes)) return;
+  const bool is_packed = (command.categories & (kList | kStream)) != 0;
+  const std::uint64_t overhead = is_packed ? 0 : (context.argument_count() - 1) * kElementOverhead / 2;
+  // Measuring costs as much as the command. Far from the machines' limit, the arguments serve as an upper bound.
+  MemoryBudget& budget = *context.budget;
+  if (budget.limit().bytes != 0 || command.growth == Growth::kUnchecked ||
+      static_cast<std::uint64_t>(budget.remaining()) < budget.request_bytes() / 2) {
+    return budget.charge(uncharged_growth(context, execute), overhead);
   }
-  context.budget->charge(uncharged_growth(context, execute));
+  execute(context);
+  budget.charge(static_cast<std::int64_t>(bytes), overhead);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "server/store/codec.h"
 #include "server/store/part.h"
 #include "server/store/store.h"
 
@@ -35,7 +36,7 @@ std::uint64_t MemoryLimit::transient_max() const {
 MemoryBudget::ExtraMargin::ExtraMargin(MemoryBudget* budget)
     : budget_(budget == nullptr || budget->has_extra_margin() ? nullptr : budget) {
   if (budget_ == nullptr) return;
-  budget_->extended_ceiling_ = budget_->ceiling_for(MemoryLimit::kExtraMargin) + budget_->remaining();
+  budget_->extended_ceiling_ = budget_->ceiling_for(MemoryLimit::kExtraMargin) + budget_->remaining_below_limit();
 }
 
 MemoryBudget::ExtraMargin::~ExtraMargin() {
@@ -59,11 +60,15 @@ void MemoryBudget::load(const store::Store& store) {
          "the saved memory budget has three numbers");
   charged_ = static_cast<std::int64_t>(charged);
   grant_.ceiling = for_limit == limit_.bytes ? static_cast<std::int64_t>(ceiling) : ceiling_for(limit_.with_margin());
-  if (for_limit != limit_.bytes || rest.empty()) return;
+  if (rest.empty()) return;
   std::uint64_t per_write = 0;
   std::uint64_t refunds_above = 0;
   ensure(store::take_number(rest, per_write) && store::take_number(rest, refunds_above),
          "a saved memory budget of level 4 has five numbers");
+  ensure(rest.empty() ||
+             store::Decoder(rest)(overhead_, machine_.ceiling, machine_.request_bytes, machine_.inherited_bytes).done(),
+         "a saved memory budget of level 6 has nine numbers");
+  if (for_limit != limit_.bytes) return;
   grant_.per_write = static_cast<std::int64_t>(per_write);
   grant_.refunds_above = static_cast<std::int64_t>(refunds_above);
 }
@@ -73,15 +78,24 @@ void MemoryBudget::write(store::Store& store) {
   store::put_number(saved, limit_.bytes);
   store::put_number(saved, static_cast<std::uint64_t>(charged_));
   store::put_number(saved, static_cast<std::uint64_t>(grant_.ceiling));
-  if (grant_.per_write != 0 || grant_.refunds_above != Grant::kNever) {
+  if (grant_.per_write != 0 || grant_.refunds_above != Grant::kNever || machine_.request_bytes != 0) {
     store::put_number(saved, static_cast<std::uint64_t>(grant_.per_write));
     store::put_number(saved, static_cast<std::uint64_t>(grant_.refunds_above));
+  }
+  if (machine_.request_bytes != 0) {
+    saved += store::Encoder()(overhead_, machine_.ceiling, machine_.request_bytes, machine_.inherited_bytes).take();
   }
   store.set_setting(store::Store::kMemoryBudget, saved);
   changed_ = false;
 }
 
-std::int64_t MemoryBudget::remaining() const {
+std::int64_t MemoryBudget::remaining_on_machines() const {
+  return machine_.request_bytes == 0 ? std::int64_t{kLimitMax}
+                                     : std::max<std::int64_t>(machine_.ceiling - machine_charged(), 0);
+}
+
+std::int64_t MemoryBudget::remaining_below_limit() const {
+  if (limit_.bytes == 0) return kLimitMax;
   if (extended_ceiling_) return std::max<std::int64_t>(*extended_ceiling_ - charged_, 0);
   return std::max(grant_.ceiling - charged_, overdrawn() ? 0 : grant_.per_write);
 }
@@ -91,9 +105,16 @@ void MemoryBudget::stop_evicting() {
   grant_.per_write = 0;
 }
 
-void MemoryBudget::charge(std::int64_t bytes) {
+void MemoryBudget::charge(std::int64_t bytes, std::uint64_t overhead) {
+  if (bytes == 0) return;
   charged_ += bytes;
-  changed_ = changed_ || bytes != 0;
+  if (machine_.request_bytes != 0 && bytes > 0) overhead_ += static_cast<std::int64_t>(overhead);
+  changed_ = true;
+}
+
+void MemoryBudget::grant(const MachineGrant& grant) {
+  machine_ = grant;
+  changed_ = true;
 }
 
 void MemoryBudget::grant(std::uint64_t for_limit, const Grant& grant) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <optional>
@@ -52,6 +53,14 @@ class MemoryBudget {
     std::int64_t refunds_above = kNever;
   };
 
+  // The values of a kGrantMemory command about the machines, which needs kMachineBudget. They hold whatever maxmemory
+  // is.
+  struct MachineGrant {
+    std::int64_t ceiling = 0;           // for `machine_charged`
+    std::uint64_t request_bytes = 0;    // for the reply and the working memory of one request; 0 before the first grant
+    std::uint64_t inherited_bytes = 0;  // the data may keep this size, which they had before there was a limit
+  };
+
   // While an object of this class exists, one script or transaction may add MemoryLimit::kExtraMargin more than
   // remained when it began. A nested object, for a script in a transaction, has no effect.
   class ExtraMargin {
@@ -77,9 +86,17 @@ class MemoryBudget {
   [[nodiscard]] const MemoryLimit& limit() const { return limit_; }
   [[nodiscard]] std::int64_t charged() const { return charged_; }
   // Returns how many bytes the running command may add.
-  [[nodiscard]] std::int64_t remaining() const;
+  [[nodiscard]] std::int64_t remaining() const { return std::min(remaining_below_limit(), remaining_on_machines()); }
+  [[nodiscard]] std::int64_t remaining_below_limit() const;
+  [[nodiscard]] std::int64_t remaining_on_machines() const;
+  [[nodiscard]] bool active() const { return limit_.bytes != 0 || machine_.request_bytes != 0; }
+  [[nodiscard]] const MachineGrant& machine() const { return machine_; }
+  [[nodiscard]] std::int64_t machine_charged() const { return charged_ + overhead_; }
+  [[nodiscard]] std::uint64_t request_bytes() const {
+    return machine_.request_bytes != 0 ? machine_.request_bytes : active() ? limit_.transient_max() : ~std::uint64_t{0};
+  }
   // Returns true if earlier writes have added more than the leader expected, so that a new write must not begin.
-  [[nodiscard]] bool overdrawn() const { return charged_ > grant_.ceiling && !extended_ceiling_; }
+  [[nodiscard]] bool overdrawn() const { return charged_ > grant_.ceiling && !extended_ceiling_ && limit_.bytes != 0; }
   // Returns true while open-ended writes have added a noticeable amount that the leader had not seen at its last grant.
   // A DEL or LTRIM that frees it again must then be refunded. Otherwise ordinary writes save the cost of measuring.
   [[nodiscard]] bool refunds_ordinary_writes() const { return charged_ > grant_.refunds_above; }
@@ -89,8 +106,10 @@ class MemoryBudget {
   // Call it when no key is left to evict. Writes are then refused until the next grant.
   void stop_evicting();
 
-  // Charges `bytes` to the budget. A negative value is a refund.
-  void charge(std::int64_t bytes);
+  // Charges `bytes` to the budget. A negative value is a refund. Only the machines are charged the `overhead`, by which
+  // the real size may exceed the nominal one.
+  void charge(std::int64_t bytes, std::uint64_t overhead = 0);
+  void grant(const MachineGrant& grant);
   // Adopts a logged grant, unless the leader computed it for a different maxmemory.
   void grant(std::uint64_t for_limit, const Grant& grant);
   // Returns the ceiling at which commands may add `bytes` to what has been charged so far.
@@ -102,6 +121,8 @@ class MemoryBudget {
   MemoryLimit limit_;
   std::int64_t charged_ = 0;
   Grant grant_;
+  MachineGrant machine_;
+  std::int64_t overhead_ = 0;
   std::optional<std::int64_t> extended_ceiling_;  // set only during a command, by ExtraMargin
   bool changed_ = false;
 };

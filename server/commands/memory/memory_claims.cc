@@ -21,6 +21,8 @@ void free_garbage(Context& context, std::uint64_t added) {
   if (added >= kBytesPerElement) {
     context.store.free_some(std::min<std::uint64_t>(added / kBytesPerElement, kElementsPerSlice));
   }
+  const bool is_small = added < static_cast<std::uint64_t>(context.budget->remaining()) / 16;
+  if (context.budget->limit().bytes == 0 && is_small) return;
   while (context.store.garbage() > 0 && context.store.used_memory() > context.budget->limit().bytes) {
     context.store.free_some(kElementsPerSlice);
     context.breather.breathe();
@@ -30,8 +32,19 @@ void free_garbage(Context& context, std::uint64_t added) {
 }  // namespace
 
 bool is_charged(const Context& context) {
-  return context.budget != nullptr && context.budget->limit().bytes != 0 && context.applying &&
+  return context.budget != nullptr && context.budget->active() && context.applying &&
          context.has(Feature::kMemoryBudget);
+}
+
+std::string_view budget_error(const Context& context) {
+  return context.budget->remaining() < context.budget->remaining_below_limit() ? kOverDataMax : kOverBudget;
+}
+
+std::uint64_t overhead_of(const store::Object* value) {
+  using enum store::Type;
+  const bool has_nodes =
+      value != nullptr && (value->type() == kSet || value->type() == kHash || value->type() == kSortedSet);
+  return has_nodes ? value->size() * kElementOverhead : 0;
 }
 
 std::uint64_t memory_available_for(Context& context, const Place& place) {
@@ -41,20 +54,23 @@ std::uint64_t memory_available_for(Context& context, const Place& place) {
 bool fits_budget(Context& context, std::uint64_t added, std::uint64_t freed) {
   free_garbage(context, added);
   if (added <= freed + static_cast<std::uint64_t>(context.budget->remaining())) return true;
-  context.reply.error(kOverBudget);
+  context.reply.error(budget_error(context));
   return false;
 }
 
-bool claim_memory(Context& context, std::uint64_t added, std::uint64_t freed) {
+bool claim_memory(Context& context, std::uint64_t added, std::uint64_t freed, std::uint64_t overhead) {
   if (!is_charged(context)) return true;
   if (!fits_budget(context, added, freed)) return false;
-  context.budget->charge(static_cast<std::int64_t>(added) - static_cast<std::int64_t>(freed));
+  if (added > freed && added + overhead > freed + static_cast<std::uint64_t>(context.budget->remaining_on_machines())) {
+    return context.reply.error(kOverDataMax), false;
+  }
+  context.budget->charge(static_cast<std::int64_t>(added) - static_cast<std::int64_t>(freed), overhead);
   return true;
 }
 
-bool claim_value(Context& context, const Place& place, std::uint64_t bytes) {
+bool claim_value(Context& context, const Place& place, std::uint64_t bytes, std::uint64_t overhead) {
   return !is_charged(context) ||
-         claim_memory(context, kNominalKeyBytes + place.key.size() + bytes, nominal_size(context, place));
+         claim_memory(context, kNominalKeyBytes + place.key.size() + bytes, nominal_size(context, place), overhead);
 }
 
 bool claim_string_growth(Context& context, std::string_view key, std::uint64_t size) {
@@ -70,6 +86,10 @@ void grant_memory(Context& context) {
     ensure(value.has_value(), "a memory grant consists of numbers");
     return *value;
   };
+  if (context.argument(0) == kMachineGrant) {
+    context.budget->grant({number(1), entry_number(context, 2), entry_number(context, 3)});
+    return context.reply.ok();
+  }
   MemoryBudget::Grant grant{.ceiling = number(2)};
   if (context.argument_count() == 5) {
     grant.per_write = number(3);

@@ -44,6 +44,9 @@ struct MemoryDemand {
   }
 };
 
+[[nodiscard]] inline bool is_open_ended(const Command& command) {
+  return command.growth == Growth::kOpenEnded || command.growth == Growth::kSetsDocument;
+}
 [[nodiscard]] MemoryDemand memory_demand(const Command& command, std::span<const std::string_view> arguments);
 
 // The bytes of the values that SET, MSET, their variants and JSON.SET would overwrite; 0 for other commands.

@@ -54,8 +54,8 @@ std::string_view nested_search_error(Context& context) {
 void ft_scan(Context& context) {
   if (const std::string_view error = nested_search_error(context); !error.empty()) return context.reply.error(error);
   search::Indexes& indexes = *context.surroundings.indexes();
-  const Result<PreparedSearch> prepared =
-      prepare_search(context.store, indexes, context.command->id, context.arguments, transient_max(context));
+  const Result<PreparedSearch> prepared = prepare_search(context.store, indexes, context.command->id, context.arguments,
+                                                         std::min(transient_max(context), context.memory_left));
   if (!prepared) return context.reply.error(prepared.error().message);
   if (prepared->request->cursor().rows != 0) {
     return context.reply.error("ERR WITHCURSOR is not allowed inside a transaction or a script");

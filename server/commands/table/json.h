@@ -92,6 +92,7 @@ inline constexpr Record kJsonCommands[] = {
      .handler = json_arrpop,
      .effect = Effect::kSame,
      .growth = Growth::kNone,
+     .traits = kReturnsValues,
      .since = "1.0.0",
      .summary = "Removes and returns one element of each array at a path.",
      .complexity = "O(N), N: the text that is scanned, read or written",

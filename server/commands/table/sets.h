@@ -176,6 +176,7 @@ inline constexpr Record kSetCommands[] = {
      .handler = spop,
      .effect = Effect::kRandom,
      .growth = Growth::kNone,
+     .traits = kReturnsValues,
      .since = "1.0.0",
      .summary = "Removes and returns randomly chosen members of a set.",
      .complexity = "O(N), N: members returned",

@@ -29,6 +29,8 @@ class ClientSink {
 
   // Past it the clients with the largest buffers have to leave; 0: no limit. Asked only while there is a setting.
   [[nodiscard]] virtual std::uint64_t clients_memory_max() = 0;
+  // Returns the bound of each of the node's own queues (MachineMemory::buffer_bytes).
+  [[nodiscard]] virtual std::uint64_t buffer_bytes_max() { return std::uint64_t{64} << 20; }
 
   // For INFO.
   virtual void count_written(std::size_t bytes) = 0;

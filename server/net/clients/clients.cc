@@ -25,9 +25,8 @@ constexpr std::size_t kCrowdInputMin = 1024;
 constexpr std::size_t kCrowdPace = 16384;
 constexpr std::uint32_t kCrowdPatience_s = 5;
 
-// Emptied output buffers are kept for reuse for up to a second. These limit the size of one, and of all together.
+// Emptied output buffers are kept for reuse for up to a second. This limits the size of one.
 constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
-constexpr std::size_t kKeptOutputsMax = std::size_t{32} << 20;
 
 constexpr std::size_t kDroppedPerTurn = 128;
 // One published message may go to thousands of clients, so `flush` yields to Raft after each kWorkPerBreath of work.
@@ -336,6 +335,7 @@ void Clients::count_unsent(Client& client) {
 }
 
 void Clients::flush(Client& client) {
+  if (client.session().evicted || client.session().writer().omits()) return evict(client);
   client.flush();
   if (client.session().held(replica::Hold::kMovingToProxy) && client.all_written()) {
     pass_(client.pass());
@@ -412,13 +412,15 @@ void Clients::keep_memory_bound() {
   if (eviction_.bytes() < max) return;
   std::vector<Client*> all;
   for (const auto& [number, client] : by_number_) all.push_back(client.get());
-  for (Client* client : eviction_.choose(std::move(all), max)) {
-    const replica::Session& session = client->session();
-    say::notice("Evicting client: id={} addr={} name={} cmd={} user={} tot-mem={}", session.id(),
-                session.address().peer, session.name, session.last_command, session.user, client->counted_memory);
-    sink_.count_evicted();
-    drop(*client);
-  }
+  for (Client* client : eviction_.choose(std::move(all), max)) evict(*client);
+}
+
+void Clients::evict(Client& client) {
+  const replica::Session& session = client.session();
+  say::notice("Evicting client: id={} addr={} name={} cmd={} user={} tot-mem={}", session.id(), session.address().peer,
+              session.name, session.last_command, session.user, session.memory());
+  sink_.count_evicted();
+  drop(client);
 }
 
 void Clients::recount_memory() {
@@ -429,7 +431,7 @@ void Clients::recount_memory() {
 bool Clients::may_keep_output(Client& client, std::size_t capacity) {
   if (capacity <= client.kept_bytes) return true;
   const std::size_t more = capacity - client.kept_bytes;
-  if (capacity > kKeptOutputMax || kept_bytes_ + more > kKeptOutputsMax) return false;
+  if (capacity > kKeptOutputMax || kept_bytes_ + more > sink_.buffer_bytes_max() / 2) return false;
   client.kept_bytes = capacity;
   kept_bytes_ += more;
   return true;
@@ -550,6 +552,7 @@ void Clients::accept_stream(std::unique_ptr<multiplex::ByteStream> stream, repli
 }
 
 void Clients::flush_links(std::uint64_t now_us) {
+  links_.limit_credit(sink_.buffer_bytes_max());
   links_.flush();
   for (const multiplex::AcceptedLinks::Loss& loss : links_.sweep(now_us / 1000, settings_.election_timeout_ms)) {
     say::notice("Closing the clients of the proxy at {}: {}", loss.address,

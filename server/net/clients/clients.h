@@ -134,6 +134,7 @@ class Clients final : public ClientOwner {
   void drop_some_leaving();
   void drop_gently(Client& client);
   void keep_memory_bound();
+  void evict(Client& client);
   void recount_memory();
 
   ClientSink& sink_;

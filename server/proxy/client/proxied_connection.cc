@@ -200,7 +200,7 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
       stream_.partial.append(part);
       if (stream_.scanner.ended()) {
         take(std::exchange(stream_.partial, {}));
-      } else if (stream_.partial.size() > (session_.active() ? kWholeInSessionMax : kWholeMax)) {
+      } else if (stream_.partial.size() > (session_.active() && !lacks_memory_ ? kWholeInSessionMax : kWholeMax)) {
         begin_passing();
       }
     }
@@ -236,7 +236,7 @@ void ProxiedConnection::begin_passing() {
   } else {
     return;
   }
-  stream_.partial.clear();
+  std::string().swap(stream_.partial);
 }
 
 void ProxiedConnection::take(std::string_view reply) {

@@ -100,6 +100,8 @@ class ProxiedConnection {
   [[nodiscard]] bool unread() const;
   // Tells whether the client is not reading its replies. With several shards only the router knows that.
   void set_client_unread(bool unread);
+  // While memory is lacking, a long reply is passed on as it arrives, also in a session.
+  void set_lacks_memory(bool lacks) { lacks_memory_ = lacks; }
   // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
   [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
   // Call this when a connection to the presumed leader has been established. Only a connection to an older
@@ -347,6 +349,7 @@ class ProxiedConnection {
   ConnectionState answered_;  // the connection's state after the answered requests
   // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
   bool sent_is_stale_ = false;
+  bool lacks_memory_ = false;
 
   // Several shards.
   bool routed_ = false;

@@ -54,6 +54,7 @@ bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause) {
   if (state_ == State::kOlderRelease && age_ms > kOlderReleaseKnown_ms && waiters_.empty()) enter(State::kDown);
   if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, election_timeout_ms);
   if (streams_ != nullptr) streams_->note_need(!may_pause);
+  if (streams_ != nullptr) streams_->limit_credit(host_.free_memory(false) / 16);
   const bool has_streams = streams_ != nullptr && streams_->stream_count() > 0;
   if (has_streams || !waiters_.empty() || idle_handshakes_ > 0) needed_ms_ = now_ms;
   return now_ms <= needed_ms_ + kUnneededMax_ms;

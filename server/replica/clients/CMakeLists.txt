@@ -3,7 +3,7 @@ add_library(clients
   administration.cc backpressure.cc client_input.cc client_layer.cc client_output.cc client_pause.cc closer.cc
   command_names.cc config_sync.cc dismissal.cc dispatcher.cc events.cc identity_gate.cc inner_runs.cc leader_wait.cc
   local_commands.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
-  script_input_source.cc shared_settings.cc startup_wait.cc users.cc
+  client_budget.cc script_input_source.cc shared_settings.cc startup_wait.cc users.cc
   blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
   cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
   cross_shard/cache_invalidation.cc cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc
@@ -16,5 +16,5 @@ add_library(clients
   search/search_cursors.cc search/search_dispatch.cc search/searches.cc
   writes/applied_replies.cc writes/forwarded_changes.cc writes/idempotency.cc writes/lost_writes.cc
   writes/memory_admission.cc writes/migrations.cc writes/min_replicas.cc writes/proposer.cc writes/request_encoding.cc
-  writes/transactions.cc writes/watched_keys.cc writes/writes.cc)
+  writes/reply_estimate.cc writes/transactions.cc writes/watched_keys.cc writes/writes.cc)
 target_link_libraries(clients PUBLIC group shards subscribers local PRIVATE fmt::fmt)

@@ -21,28 +21,20 @@ void Backpressure::hold_for_log(Session& session) {
   waiting_.push_back(session.id());
 }
 
-// The buffer may be copied when it grows.
-bool Backpressure::lacks_memory_for(const Session& session) {
-  if (session.unsent() <= kUnsentMax) return false;
-  group_.machine_memory().note_growth(session.traffic.recent_reply());
-  return !group_.machine_memory().process().has_room_for_buffer(2 * session.unsent());
-}
-
 // A client that requests more than it reads has to wait, so that it cannot fill this node's memory with replies. A
 // client that has sent at least as many bytes as its unsent replies does not wait, because libraries write a whole
 // pipeline before they read. If the operator has set an output limit, the client is allowed to exceed it and is then
-// closed. Neither exception holds while the machine lacks memory.
+// closed. ClientBudget bounds both exceptions.
 bool Backpressure::hold_slow_reader(Session& session) {
   const std::size_t unsent = session.unsent();
   if (unsent <= Session::kUnsentMin) {
     session.traffic.caught_up();
     return false;
   }
-  const bool is_short = lacks_memory_for(session);
-  if (!is_short && unsent <= session.traffic.bytes_in_since_caught_up()) return false;
+  if (unsent <= session.traffic.bytes_in_since_caught_up()) return false;
   const Values& values = settings_.values();
   if (const std::uint64_t limit = std::max(values.output_normal.hard_bytes, values.output_normal.soft_bytes)) {
-    if (!is_short && unsent <= limit + std::min(kPastLimitMax, ~limit)) return false;
+    if (unsent <= limit + std::min(kPastLimitMax, ~limit)) return false;
   } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) {
     return false;
   }

@@ -24,9 +24,6 @@ class Backpressure {
   // replies, which ends the hold.
   [[nodiscard]] bool hold_slow_reader(Session& session);
 
-  // Returns true if the session has many unsent replies, and this machine has no room for more.
-  [[nodiscard]] bool lacks_memory_for(const Session& session);
-
   // Resumes the sessions that `hold_for_log` has held and calls `process` for each, until the log pipeline is full
   // again.
   template <class Process>

@@ -19,7 +19,8 @@ constexpr std::size_t kDispatchedPerTurn = std::size_t{256} << 10;
 }  // namespace
 
 ClientInput::ClientInput(const ClientServices& services, Closer& closer, ReadyQueue& ready, LeaderWait& leader_wait,
-                         Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher)
+                         Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher,
+                         ClientBudget& budget)
     : host_(services.host),
       group_(services.group),
       statistics_(services.statistics),
@@ -31,7 +32,8 @@ ClientInput::ClientInput(const ClientServices& services, Closer& closer, ReadyQu
       backpressure_(backpressure),
       memory_(memory),
       scripts_(scripts),
-      dispatcher_(dispatcher) {}
+      dispatcher_(dispatcher),
+      budget_(budget) {}
 
 std::span<char> ClientInput::space(Session& session, std::size_t suggested) {
   const std::size_t missing = session.parser.needed();
@@ -55,6 +57,7 @@ void ClientInput::received(Session& session, std::size_t size) {
   leader_wait_.input_arrived(session, size);
   session.traffic.received(size);
   statistics_.bytes_in.total += size;
+  if (size > kInputSpaceMin / 8) group_.machine_memory().note_growth(2 * size);
   session.active_ms = now_.monotonic_us / 1000;
   // Hundreds of megabytes may arrive in one event loop iteration, so yield to Raft as other long work does.
   if (session.input.size() > kInputKept) host_.pump();
@@ -75,6 +78,7 @@ void ClientInput::process(Session& session) {
 }
 
 void ClientInput::parse_requests(Session& session) {
+  if (session.budget.skipped && !skip_request(session)) return;
   session.input_drained = false;
   const Slice slice(host_);
   std::size_t dispatched = 0;
@@ -107,8 +111,35 @@ void ClientInput::parse_requests(Session& session) {
       break;
     }
   }
+  if (session.input.size() + session.transaction.commands.size() > ClientBudget::kSmallBytes) admit_more_input(session);
   if (session.notify_host_after_input) host_.output_ready(session);
+  if (session.input.empty() && session.input.capacity() > kInputKept) {
+    session.input.reset();
+    if (session.parser.memory() > kInputKept) session.parser.reset();
+  }
+}
+
+// Applies the clients' budget to an incomplete request and to an open transaction.
+void ClientInput::admit_more_input(Session& session) {
+  if (!session.input_drained || session.held() || session.closing || !group_.machine_memory().known()) return;
+  const std::size_t held = session.input.size() + session.parser.memory() + session.transaction.commands.size();
+  if (budget_.admit_input(session, held, session.parser.needed()) != Group::Admission::kRefuse) return;
+  // A short request may be EXEC, which must end its transaction. MemoryAdmission refuses the other commands.
+  if (session.input.size() + session.parser.needed() < ClientBudget::kSmallBytes || session.input.unparsed()[0] != '*')
+    return;
+  session.parser.reset();
+  session.budget.skipped.emplace();
+  if (skip_request(session)) ready_.push(session);
+}
+
+// Discards a request that is too large to be buffered. Returns true once it has ended, and has got an error.
+bool ClientInput::skip_request(Session& session) {
+  session.input.consume(session.budget.skipped->scan(session.input.unparsed()));
   if (session.input.empty() && session.input.capacity() > kInputKept) session.input.reset();
+  if (!session.budget.skipped->ended()) return false;
+  session.budget.skipped.reset();
+  dispatcher_.refuse_unparsed(session, ClientBudget::kRequestError);
+  return true;
 }
 
 void ClientInput::close_on_error(Session& session, std::string_view why) {

@@ -20,7 +20,8 @@ namespace redraft::replica {
 class ClientInput {
  public:
   ClientInput(const ClientServices& services, Closer& closer, ReadyQueue& ready, LeaderWait& leader_wait,
-              Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher);
+              Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher,
+              ClientBudget& budget);
 
   // Returns the free end of the input buffer, so that a bulk string is read directly into place.
   [[nodiscard]] std::span<char> space(Session& session, std::size_t suggested);
@@ -34,6 +35,8 @@ class ClientInput {
 
  private:
   void parse_requests(Session& session);
+  void admit_more_input(Session& session);
+  [[nodiscard]] bool skip_request(Session& session);
   void close_on_error(Session& session, std::string_view why);
 
   Host& host_;
@@ -48,6 +51,7 @@ class ClientInput {
   MemoryAdmission& memory_;
   Scripts& scripts_;
   Dispatcher& dispatcher_;
+  ClientBudget& budget_;
 };
 
 }  // namespace redraft::replica

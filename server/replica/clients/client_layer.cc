@@ -40,6 +40,7 @@ Session& ClientLayer::connected(ClientAddress address) {
   session.parser.set_bulk_max(static_cast<std::int64_t>(settings_.values().proto_max_bulk_len));
   if (session.address().own_process) session.parser = resp::RequestParser::without_limits();
   dismissal_.connected(session);
+  budget_.connected(session);
   return session;
 }
 
@@ -134,6 +135,10 @@ void ClientLayer::end_waits() {
   gate_.release(drain_);
   if (is_sharded) cross_shard_.turn();
   searches_.turn(drain_);
+  budget_.release([this](Session& session) {
+    reply_order_.drain(session);
+    input_.process(session);
+  });
   input_.process_resumed();
   // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
   if (is_sharded) commit_protocol_.turn();
@@ -154,7 +159,7 @@ void ClientLayer::push_events() {
 }
 
 std::uint64_t ClientLayer::next_step_us() const {
-  const bool polls = redis_replicas_.busy() || rdb_saver_.polls() || memory_.any_waiting();
+  const bool polls = redis_replicas_.busy() || rdb_saver_.polls() || memory_.any_waiting() || budget_.waiting() != 0;
   std::uint64_t next_us = std::min(leader_wait_.next_step_us(), proxied_.next_step_us());
   if (state_.store() != nullptr && state_.store()->shards().active() && !group_.diverged()) {
     const std::uint64_t shards_us = std::min(commit_protocol_.next_step_us(), cross_shard_.next_step_us());

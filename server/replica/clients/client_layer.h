@@ -142,6 +142,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] ClientPause& pause() { return pause_; }
   [[nodiscard]] Redirects& redirects() { return redirects_; }
   [[nodiscard]] Proposer& proposer() { return proposer_; }
+  [[nodiscard]] ClientBudget& budget() { return budget_; }
   [[nodiscard]] ForwardedChanges& forwarded_changes() { return forwarded_changes_; }
   [[nodiscard]] ProxiedClients& proxied() { return proxied_; }
   [[nodiscard]] RedisReplicas& redis_replicas() { return redis_replicas_; }
@@ -262,6 +263,7 @@ class ClientLayer final : public GroupClients {
   LeaderWait leader_wait_{services_, ready_};
   StartupWait startup_wait_{services_, users_, config_sync_, ready_};
   Backpressure backpressure_{services_};
+  ClientBudget budget_{services_, running_, closer_};
   ClientPause pause_{services_, ready_};
 
   // Redis replicas, push messages and proxies
@@ -281,7 +283,7 @@ class ClientLayer final : public GroupClients {
   Proposer proposer_{services_};
   ProxySessions proxy_sessions_{services_, proxied_, closer_, ready_, proposer_, watched_keys_};
   ForwardedChanges forwarded_changes_{services_, ready_, redirects_, proposer_};
-  MemoryAdmission memory_{services_, refusals_, proposer_};
+  MemoryAdmission memory_{services_, refusals_, proposer_, budget_};
   Writes writes_{services_, backpressure_, redirects_, min_replicas_,  idempotency_,
                  refusals_, proposer_,     memory_,    proxy_sessions_};
   Migrations migrations_{services_, proposer_};
@@ -292,7 +294,7 @@ class ClientLayer final : public GroupClients {
   Searches searches_{services_};
   Reads reads_{services_,    running_,    users_,      pushes_,   monitors_,  events_,
                proxied_,     read_waits_, migrations_, closer_,   redirects_, watched_keys_,
-               idempotency_, writes_,     gate_,       searches_, drain_};
+               idempotency_, writes_,     gate_,       searches_, budget_,    drain_};
   ReplyOrder reply_order_{services_, closer_, ready_, backpressure_, reads_};
   BlockedReads blocked_reads_{services_, read_waits_, redirects_, reply_order_};
   BlockedClients blocked_{services_, proxied_, redirects_, proposer_, reply_order_};
@@ -319,7 +321,7 @@ class ClientLayer final : public GroupClients {
   const Dispatcher::Handlers handlers_{writes_, reads_, local_commands_, transactions_, scripts_, search_dispatch_};
   Dispatcher dispatcher_{services_, checks_,       redirects_,  min_replicas_,   idempotency_, refusals_,
                          memory_,   proxy_limits_, key_router_, proxy_sessions_, handlers_};
-  ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_};
+  ClientInput input_{services_, closer_, ready_, leader_wait_, backpressure_, memory_, scripts_, dispatcher_, budget_};
 
   bool slots_have_left_ = false;  // since the blocked reads were last run
   // The number of databases that SELECT has allowed so far.

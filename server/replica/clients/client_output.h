@@ -39,7 +39,7 @@ class ClientOutput {
   // Tells the host that the session has new output. The host writes it to the socket at the end of the event loop
   // iteration.
   void report(Session& session) {
-    if (session.output_reported || session.output().size() == session.output_sent) return;
+    if (session.output_reported || session.writer().size() == session.output_sent) return;
     session.output_reported = true;
     host_.output_ready(session);
   }

@@ -5,6 +5,7 @@
 
 #include "server/commands/functions.h"
 #include "server/commands/hyperloglogs.h"
+#include "server/commands/memory/memory_claims.h"
 #include "server/commands/scripts.h"
 #include "server/commands/streams.h"
 #include "server/replica/state/shards/request_keys.h"
@@ -123,6 +124,15 @@ bool Dispatcher::dispatch(Session& session, Arguments arguments, Run& run) {
   return true;
 }
 
+void Dispatcher::refuse_unparsed(Session& session, std::string_view why) {
+  ++session.command_number;
+  if (session.proxy.link != nullptr && session.proxy.link->awaits_retry) return;
+  session.silent = session.options.reply_mode != ReplyMode::kOn;
+  refusals_.refuse(session, nullptr, why);
+  if (!session.transaction.open) session.idempotency_key.expire(session.command_number);
+  if (session.options.reply_mode == ReplyMode::kSkip) session.options.reply_mode = ReplyMode::kOn;
+}
+
 // Asks each stage whether it would let every simple command of this connection pass. The result has not begun if one
 // would not.
 Dispatcher::Run Dispatcher::begin_run(Session& session) {
@@ -150,10 +160,17 @@ inline Dispatcher::Outcome Dispatcher::check_limits(Session& session, const Comm
   const auto is_exempt = [&] {
     return key_router_.only_waits(session) || key_router_.runs_elsewhere(session, command, arguments);
   };
+  if (session.writes.pending != 0 && group_.limits_memory() && group_.exceeds_data_limit() &&
+      (command.is(commands::kDenyOom) || commands::is_open_ended(command))) {
+    session.hold(Hold::kOrder);  // the earlier writes may free memory
+    return false;
+  }
   // The SELECT of a transaction that has already run is queued, so that its EXEC can repeat it.
   const bool repeats_select = command.id == CommandId::kSelect && idempotency_.has_run(session);
   if (!repeats_select && memory_.out_of_memory(session, command) && !is_exempt()) {
-    return refusals_.refuse(session, &command, "OOM command not allowed when used memory > 'maxmemory'.");
+    return refusals_.refuse(session, &command,
+                            group_.exceeds_data_limit() ? commands::kOverDataMax
+                                                        : "OOM command not allowed when used memory > 'maxmemory'.");
   }
   if (handlers_.searches.exceeds_index_memory(session, command, arguments) && !is_exempt()) {
     return refusals_.refuse(session, &command, IndexMemory::kError);

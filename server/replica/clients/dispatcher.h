@@ -53,6 +53,8 @@ class Dispatcher {
   // Returns true if the request is consumed: answered, queued or pending. Returns false if the session is held; the
   // request is then parsed and dispatched again when the hold is released.
   [[nodiscard]] bool dispatch(Session& session, Arguments arguments, Run& run);
+  // Takes the place of `dispatch` for a request whose arguments were discarded.
+  void refuse_unparsed(Session& session, std::string_view why);
 
  private:
   // Empty if a stage lets the request continue, and otherwise the result of `dispatch`.

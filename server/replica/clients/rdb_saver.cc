@@ -79,7 +79,7 @@ void RdbSaver::advance_save() {
   }
   if (stage_ != Stage::kWaiting || group_.snapshots().taking()) return;
   stage_ = Stage::kSnapshot;
-  ensure(group_.snapshots().begin(now_).ok(), "a snapshot can begin when none is being taken");
+  if (!group_.snapshots().begin(now_)) stage_ = Stage::kWaiting;  // for memory, or for the keys of another snapshot
 }
 
 void RdbSaver::end_save(const std::optional<Error>& error) {

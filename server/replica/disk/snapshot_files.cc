@@ -23,7 +23,8 @@ snapshot::Metadata file_metadata(const raft::SnapshotMetadata& metadata, std::ui
 }
 
 // A fragment is stored like a command of its origin, with the bytes as the only argument.
-Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const LoadProgress& progress) {
+Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const LoadProgress& progress,
+                                     bool only_verifies) {
   Result<raft::Configuration> configuration = raft::decode_configuration(reader.metadata().membership);
   if (!configuration) return configuration.error();
   LoadedSnapshot loaded;
@@ -35,6 +36,7 @@ Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const Loa
     if (!chunk) return chunk.error();
     if (!*chunk) break;
     progress(reader.progress(), reader.key().size);
+    if (only_verifies) continue;
     const std::string_view bytes = (*chunk)->bytes;
     if ((*chunk)->kind == kStoreChunk) {
       if (Status added = restorer.add(bytes); !added) return added.error();
@@ -48,6 +50,7 @@ Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const Loa
     }
     loaded.fragments.append({header.details[0], header.connection, header.number}, arguments.front());
   }
+  if (only_verifies) return loaded;
   Result<std::unique_ptr<store::Store>> store = restorer.finish();
   if (!store) return store.error();
   loaded.store = std::move(*store);
@@ -83,6 +86,8 @@ BulkDone SnapshotFiles::execute(BulkRequest request) {
       status = receive(request, done);
       break;
     case BulkRequest::Kind::kLoad:
+    case BulkRequest::Kind::kVerify:
+    case BulkRequest::Kind::kLoadKeys:
       status = load(done);
       break;
     case BulkRequest::Kind::kDiscard:
@@ -155,14 +160,20 @@ void SnapshotFiles::drop_older_snapshot() {
   static_cast<void>(snapshot::clean_directory(files_, directory_, 1, writer_ == nullptr ? 0 : writing_index_));
 }
 
+Result<std::string> SnapshotFiles::path_of(std::uint64_t index) {
+  Result<std::vector<snapshot::SnapshotFile>> files = snapshot::list_snapshots(files_, directory_);
+  if (!files) return files.error();
+  const auto found = std::ranges::find(*files, index, &snapshot::SnapshotFile::index);
+  if (found == files->end())
+    return Error{ErrorCode::kNotFound, "the snapshot file was deleted before it could be read"};
+  return found->path;
+}
+
 Status SnapshotFiles::read(const BulkRequest& request, BulkDone& done) {
   if (reader_ == nullptr || reader_->key().index != request.index) {
-    Result<std::vector<snapshot::SnapshotFile>> files = snapshot::list_snapshots(files_, directory_);
-    if (!files) return files.error();
-    const auto found = std::ranges::find_if(*files, [&](const auto& file) { return file.index == request.index; });
-    if (found == files->end())
-      return Error{ErrorCode::kNotFound, "the snapshot file was deleted before it could be sent"};
-    Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files_, found->path);
+    const Result<std::string> path = path_of(request.index);
+    if (!path) return path.error();
+    Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files_, *path);
     if (!reader) return reader.error();
     reader_ = std::move(*reader);
   }
@@ -246,13 +257,15 @@ Status SnapshotFiles::receive(const BulkRequest& request, BulkDone& done) {
 }
 
 Status SnapshotFiles::load(BulkDone& done) {
-  if (receiver_ == nullptr) return Error{ErrorCode::kNotFound, "no snapshot was received"};
-  Result<std::string> path = receiver_->finish();
+  const bool is_new = done.kind != BulkRequest::Kind::kLoadKeys;
+  if (is_new && receiver_ == nullptr) return Error{ErrorCode::kNotFound, "no snapshot was received"};
+  Result<std::string> path = is_new ? receiver_->finish() : path_of(done.index);
   if (!path) return path.error();
-  receiver_.reset();
+  if (is_new) receiver_.reset();
   Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files_, *path);
   if (!reader) return reader.error();
-  Result<LoadedSnapshot> loaded = load_snapshot(**reader, [](std::uint64_t, std::uint64_t) {});
+  Result<LoadedSnapshot> loaded = load_snapshot(
+      **reader, [](std::uint64_t, std::uint64_t) {}, done.kind == BulkRequest::Kind::kVerify);
   if (!loaded) return loaded.error();
   done.loaded = std::make_unique<LoadedSnapshot>(std::move(*loaded));
   return Done{};

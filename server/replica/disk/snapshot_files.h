@@ -28,7 +28,8 @@ struct LoadedSnapshot {
 
 // Builds the state beside whatever is live; everything is verified before it is returned (storage-faults row 9).
 using LoadProgress = std::function<void(std::uint64_t bytes_read, std::uint64_t bytes_total)>;
-[[nodiscard]] Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const LoadProgress& progress);
+[[nodiscard]] Result<LoadedSnapshot> load_snapshot(snapshot::SnapshotReader& reader, const LoadProgress& progress,
+                                                   bool only_verifies = false);
 
 // Chunk kinds inside a snapshot file; never renumbered.
 enum SnapshotChunk : std::uint32_t { kStoreChunk = 1, kFragmentChunk = 2 };
@@ -46,6 +47,8 @@ struct BulkRequest {
     kReadNoMore,   // nobody is sent any
     kReceive,      // from a leader: `bytes` at `offset` of the file `key`
     kLoad,         // the received file `key` is complete: finish it and load it
+    kVerify,       // as kLoad, but the result has only the metadata
+    kLoadKeys,     // load the snapshot `index`, which was verified
     kDiscard,      // forget what is being received
     kFreeStore,    // `old_store` was replaced
     kDump,         // for the client `node`: the next `size` bytes of the snapshot `index` in the form `dump_form`
@@ -99,6 +102,7 @@ class SnapshotFiles {
   void drop_older_snapshot();
   [[nodiscard]] Status read(const BulkRequest& request, BulkDone& done);
   [[nodiscard]] Status receive(const BulkRequest& request, BulkDone& done);
+  [[nodiscard]] Result<std::string> path_of(std::uint64_t index);
   [[nodiscard]] Status load(BulkDone& done);
   [[nodiscard]] Status dump(const BulkRequest& request, BulkDone& done);
   [[nodiscard]] Status dump_to_file(const BulkRequest& request, BulkDone& done);

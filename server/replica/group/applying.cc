@@ -32,7 +32,8 @@ void Group::apply_committed() {
 }
 
 bool Group::may_apply() {
-  return log_.committed().ready() && !snapshot_iteration_lags() && poison_.admits(log_.committed().front());
+  return log_.committed().ready() && !lacks_keys() && !snapshot_iteration_lags() &&
+         poison_.admits(log_.committed().front());
 }
 
 void Group::recover_from_poison() {
@@ -59,6 +60,7 @@ void Group::propose_skip(const SkipDecision& decision) {
 }
 
 void Group::acknowledge() {
+  log_.limit_queues(machine_memory_.queue_bytes());
   if (raft() != nullptr && state_.applied() > raft()->applied_index()) feed(raft::Applied{state_.applied()});
   log_.release_held_ack();
   log_.read_backlog();
@@ -98,6 +100,7 @@ void Group::apply_commands(const raft::Entry& entry) {
   const std::uint64_t changes_before = state_.store()->change_count();
   machine_memory_.note_growth(entry.payload.size());
   StateMachine::Effects& effects = state_.apply(entry, &*payload, poison_.skips_in(entry));
+  memory_.data_limit().note_applied(state_.replaying() || payload->header.node != self_.node);
   for (StateMachine::Effects::Skipped& skipped : effects.skipped) poison_.skipped(std::move(skipped));
   statistics_.changes_since_save += state_.store()->change_count() - changes_before;
   statistics_.evicted_scripts += state_.store()->scripts().take_evicted_count();
@@ -130,6 +133,7 @@ bool Group::take_own_batch(const raft::Entry& entry, Batch& mine) {
 // index have an unknown outcome, because the snapshot does not say whose commands it contains.
 void Group::swap_in_snapshot() {
   installing_ = false;
+  if (snapshots_.must_load_keys(state_.applied())) return make_way_for_snapshot();
   std::unique_ptr<LoadedSnapshot> loaded = snapshots_.take_installed();
   ensure(loaded != nullptr, "a snapshot that Raft installed was loaded before");
   if (loaded->metadata.index <= state_.applied()) return;
@@ -146,9 +150,24 @@ void Group::swap_in_snapshot() {
   check_.audit().forget_digests();
   logged_clock_.note(state_.store()->clock_ms());  // `note` ignores the snapshot's clock if it is older
   log_.committed().drop_up_to(state_.applied());
+  memory_.data_limit().note_applied(true);
   adopt_settings();
   clients_.state_replaced();
   host_.log(LogLevel::kNotice, fmt::format("Installed the snapshot at index {}", state_.applied().value));
+}
+
+// The machine cannot hold the snapshot beside the old data. The snapshot is verified and durable, so the old keys can
+// go.
+void Group::make_way_for_snapshot() {
+  if (lacks_keys()) return;
+  host_.log(LogLevel::kNotice,
+            "Dropping this node's old keys before it loads the snapshot, since both do not fit into memory");
+  snapshots_.await_keys();
+  state_.store()->end_walk();
+  snapshots_.drop_walk();
+  state_.store()->flush_all();
+  state_.store()->drop_staged();
+  clients_.state_replaced();
 }
 
 void Group::adopt_settings() {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -25,9 +26,11 @@ class Eviction {
   [[nodiscard]] bool limits() const { return limit_.bytes != 0; }
   // The policy is not noeviction.
   [[nodiscard]] bool evicts() const { return by_ != By::kNothing; }
+  // A cache whose maxmemory is too high for the machines evicts at this size.
+  void stay_below(std::uint64_t bytes) { evicted_from_ = evicts() ? bytes : ~std::uint64_t{0}; }
   // The data set and `wanted` more bytes are past the limit, even without what is on its way out.
   [[nodiscard]] bool over(const store::Store& store, std::uint64_t wanted = 0) const {
-    return limits() && store.used_memory() + wanted > limit_.bytes + leaving_bytes_;
+    return limits() && store.used_memory() + wanted > std::min(limit_.bytes, evicted_from_) + leaving_bytes_;
   }
   // An estimate of the memory of the keys that the policy may evict.
   [[nodiscard]] std::uint64_t evictable_bytes(const store::Store& store) const;
@@ -56,6 +59,7 @@ class Eviction {
   [[nodiscard]] std::uint64_t next_place(const store::Store& store);
 
   commands::MemoryLimit limit_;
+  std::uint64_t evicted_from_ = ~std::uint64_t{0};
   By by_ = By::kNothing;
   bool with_deadline_ = false;
   std::uint32_t samples_ = 5;

@@ -55,6 +55,8 @@ void Group::restore(Recovered& recovered) {
   if (ApplyRecord* record = host_.apply_record()) state_.use_record(*record);
   state_.start(std::move(recovered.store), std::move(recovered.fragments), snapshot.index, snapshot.term,
                snapshot.index + recovered.restored.entries.size());
+  machine_memory_.sample();
+  memory_.data_limit().note_applied(true);
   poison_.start(recovered.restored, recovered.diverged, now_);
   clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
   snapshots_.start(snapshot.index, recovered.log_bytes);
@@ -341,7 +343,7 @@ void Group::audit() {
     check_.audit().stand_down();
     return;
   }
-  if (!may_close()) return;
+  if (!may_close() || !snapshots_.can_copy_requests()) return;
   if (const auto command = check_.next_command(now_)) log(command->id, command->words);
 }
 
@@ -395,6 +397,8 @@ void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
   clock_.peer_wall(node, status.wall_ms, now_);
   if (!holds_term()) clock_.heard(status.clock_ms, now_);
   if (raft() == nullptr) return;
+  memory_.data_limit().survey(raft()->configuration(), peers_);
+  log_.note_follower(node, status, now_);
   adapt_to_distance();
   if (const raft::NodeId peer{node}; raft()->is_drained(peer) != (status.drained != 0))
     feed(raft::Drained{peer, status.drained != 0});
@@ -405,12 +409,12 @@ bool Group::impaired() const {
 }
 
 bool Group::has_replayed_log() const {
-  return raft() != nullptr && state_.applied() >= std::min(state_.log_end(), raft()->last_index());
+  return raft() != nullptr && state_.applied() >= std::min(state_.log_end(), raft()->last_index()) && !lacks_keys();
 }
 
 bool Group::fit_to_lead() const {
   const bool replayed = state_.applied() >= std::min(state_.log_end(), raft()->commit_index());
-  return replayed && !impaired() && !drained();
+  return replayed && !lacks_keys() && !impaired() && !drained();
 }
 
 PeerStatus Group::status() {
@@ -439,7 +443,9 @@ PeerStatus Group::status() {
           .commit_p99_us = recent_commits_.p99(),
           .drained = drained() ? 1U : 0U,
           .impaired = impaired() ? 1U : 0U,
-          .script_memory_bytes = machine_memory_.script_bytes()};
+          .script_memory_bytes = machine_memory_.script_bytes(),
+          .data_bytes_max = machine_memory_.data_max() % MachineMemory::kUnlimited,
+          .capacity_bytes = machine_memory_.known() ? machine_memory_.capacity() : 0};
 }
 
 void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {
@@ -487,7 +493,9 @@ void Group::sleep(std::uint64_t microseconds) {
 
 void Group::take_snapshots(bool hurry) {
   if (raft() == nullptr) return;
-  snapshots_.turn(now_, {.served = statistics_.commands.total, .hurry = hurry || log_.disk_full()});
+  const bool holds_memory =
+      snapshots_.taking() && machine_memory_.known() && (snapshot_iteration_lags() || exceeds_data_limit());
+  snapshots_.turn(now_, {.served = statistics_.commands.total, .hurry = hurry || holds_memory || log_.disk_full()});
 }
 
 void Group::serve_archive() {

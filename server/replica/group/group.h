@@ -102,7 +102,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool supports(Feature feature) const { return has(feature, feature_level()); }
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last sample.
   [[nodiscard]] PeerStatus status();
-  [[nodiscard]] MachineMemory& machine_memory() { return machine_memory_; }
+  [[nodiscard]] MachineMemory& machine_memory() override { return machine_memory_; }
   [[nodiscard]] std::uint16_t public_http_port() const { return machine_memory_.process().public_http_port; }
   // Serves peers and the disk for the given time, without applying any entries.
   void sleep(std::uint64_t microseconds);
@@ -198,6 +198,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] const PoisonRecovery& poison() const { return poison_; }
   // Returns true if this node has stopped applying entries and serving data, because the next entry crashes it.
   [[nodiscard]] bool halted() const { return poison_.halted(); }
+  // Returns true while this node has dropped its keys to load a snapshot. No read may run then.
+  [[nodiscard]] bool lacks_keys() const { return snapshots_.awaits_keys(); }
   // Returns true while a Raft step is in progress.
   [[nodiscard]] bool feeding() const { return feeding_; }
 
@@ -215,13 +217,13 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Makes the replicated settings in the state take effect on this node.
   void adopt_settings();
 
-  // The following functions enforce maxmemory. They forward to MemoryLimiter, which documents them.
+  // The following functions limit the data. They forward to MemoryLimiter, which documents them.
   using Admission = MemoryLimiter::Admission;
   void adopt_memory_settings() { memory_.adopt_settings(); }
   void make_room(std::uint64_t wanted = 0) { memory_.make_room(wanted); }
   void pause_writes(bool paused) { memory_.pause_writes(paused); }
   [[nodiscard]] const commands::MemoryLimit& memory_limit() const { return memory_.limit(); }
-  [[nodiscard]] bool limits_memory() const { return memory_.has_limit() && leading(); }
+  [[nodiscard]] bool limits_memory() const { return memory_.has_limit(unapplied_bytes()) && leading(); }
   [[nodiscard]] bool evicting() const { return memory_.evicting(); }
   [[nodiscard]] bool lacks_memory() const { return memory_.lacks_memory(); }
   [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
@@ -231,6 +233,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
     return memory_.admit(bytes, unproposed);
   }
   void grant_memory(std::uint64_t uncharged) { memory_.grant(uncharged); }
+  void grant_machine_memory() { memory_.grant_for_machines(); }
+  [[nodiscard]] const DataLimit& data_limit() { return memory_.data_limit(); }
+  [[nodiscard]] bool exceeds_data_limit(std::uint64_t bytes = 0) const { return memory_.exceeds_data_limit(bytes); }
   void reserve_memory(std::uint64_t batch, const commands::MemoryDemand& demand) { memory_.reserve(batch, demand); }
 
   // Runs the leader's side of the consistency check. Call it once per event loop iteration.
@@ -306,6 +311,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void apply_commands(const raft::Entry& entry);
   bool take_own_batch(const raft::Entry& entry, Batch& mine);
   void swap_in_snapshot();
+  void make_way_for_snapshot();
 
   const Settings& settings_;
   Host& host_;
@@ -318,6 +324,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   Random random_;
   Pump pump_;
   StateMachine state_;
+  MachineMemory machine_memory_{host_, settings_, state_};
   // A yield inside a long command may add committed entries to log_; only apply_committed removes them.
   ReplicatedLog log_;
   Pipeline pipeline_;
@@ -326,10 +333,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   LoggedClock logged_clock_;
   Snapshots snapshots_;
   ArchiveLink archive_link_{reads_, snapshots_};
-  MemoryLimiter memory_{host_, settings_, state_, *this};
+  MemoryLimiter memory_{host_, settings_, state_, machine_memory_, *this};
   ConsistencyCheck check_{host_, settings_, peers_, state_, log_};
   PoisonRecovery poison_{host_, peers_, state_, log_};
-  MachineMemory machine_memory_{host_, state_};
   local::RecentPercentiles recent_commits_;
 
   bool feeding_ = false;

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "server/commands/memory/memory_claims.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
@@ -33,6 +34,7 @@ void MemoryLimiter::adopt_settings() {
 void MemoryLimiter::reset_budget() {
   reservations_.reset(slack_of(eviction_.limit()) / 4);
   granted_.reset();
+  data_limit_.forget_grant();
 }
 
 // Proposes evictions until the data and `wanted` more bytes will fit the limit. Deleted values that are not freed yet
@@ -40,7 +42,15 @@ void MemoryLimiter::reset_budget() {
 // does not keep up.
 void MemoryLimiter::make_room(std::uint64_t wanted) {
   store::Store& store = *state_.store();
-  if (!eviction_.limits()) return;
+  constexpr std::uint64_t kGrowthPerByteMax = 32;  // of small elements, with room for the requests of one turn
+  const std::uint64_t data_max = data_limit_.bytes();
+  const std::uint64_t headroom = std::min(excess(data_max, store.used_memory()), machine_.free_budget());
+  unchecked_bytes_ = excess(headroom / kGrowthPerByteMax, kPayloadMax);
+  eviction_.stay_below(excess(data_max, data_limit_.margin()));
+  for (int slice = 0; slice < kFreeSlicesMax && store.garbage() > 0 && unchecked_bytes_ == 0; ++slice) {
+    store.free_some(kFreeBeforeEvicting);
+  }
+  if (!eviction_.limits() && reservations_.expected_bytes() == 0) return;
   // Nothing is in flight, so clear what lost batches have left behind: they are never reported as applied.
   if (!group_.applying() && group_.settled()) {
     reservations_.release_all();
@@ -69,33 +79,56 @@ void MemoryLimiter::make_room(std::uint64_t wanted) {
 // transaction, the transaction's entry carries a flag that memory is full.
 bool MemoryLimiter::lacks_memory() const {
   const store::Store& store = *state_.store();
-  if (!eviction_.limits() || !group_.leading() || store.garbage() != 0 || eviction_.under_way()) return false;
+  if (!group_.leading() || store.garbage() != 0 || eviction_.under_way()) return false;
+  if (!eviction_.limits()) return exceeds_data_limit();
   if (writes_paused_ || (eviction_.evicts() && eviction_is_suspended())) return false;
   if (store.used_memory() < kEmptyBytes && eviction_.limit().bytes < kEmptyBytes) return true;
-  return eviction_.over(store) && eviction_.evictable_bytes(store) == 0;
+  return (eviction_.over(store) || exceeds_data_limit()) && eviction_.evictable_bytes(store) == 0;
+}
+
+bool MemoryLimiter::exceeds_data_limit(std::uint64_t bytes) const {
+  return data_limit_.headroom() <= excess(bytes, data_limit_.margin());
+}
+
+// Returns true if a grant would be much too small, because deleted values are not freed yet.
+bool MemoryLimiter::awaits_garbage() const {
+  const store::Store& store = *state_.store();
+  return store.garbage() != 0 &&
+         data_limit_.headroom() < std::min(store.used_memory(), machine_.process().reserve_bytes());
 }
 
 bool MemoryLimiter::has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {
   const std::uint64_t expected = reservations_.expected_bytes() + unproposed + reservations_.expected_bytes(demand);
-  return state_.store()->used_memory() + expected <= eviction_.limit().bytes + slack_of(eviction_.limit());
+  if (demand.open_ended != 0 && awaits_garbage()) return false;
+  if (expected >= std::min(data_limit_.headroom(), machine_.free_with_quarters(1))) return false;
+  return !eviction_.limits() ||
+         state_.store()->used_memory() + expected <= eviction_.limit().bytes + slack_of(eviction_.limit());
 }
 
 MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t unproposed) {
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
-  if (bytes > limit.with_margin()) return Admission::kRefuse;  // evicting everything would not help
-  const std::uint64_t wanted = bytes - std::min(bytes, slack_of(limit));
+  // Evicting everything would not help.
+  if (eviction_.limits() && bytes > limit.with_margin()) return Admission::kRefuse;
+  const std::uint64_t wanted = exceeds_data_limit(bytes) ? bytes : excess(bytes, slack_of(limit));
   make_room(wanted);
-  if (reservations_.expected_bytes() + unproposed != 0 || eviction_.under_way()) return Admission::kWait;
+  if (reservations_.expected_bytes() + unproposed != 0 || eviction_.under_way() || awaits_garbage())
+    return Admission::kWait;
   const bool will_free = store.garbage() != 0 || (eviction_.evicts() && eviction_is_suspended());
   if (will_free && eviction_.over(store, wanted)) return Admission::kWait;
-  return bytes <= limit.headroom(store.used_memory()) ? Admission::kPropose : Admission::kRefuse;
+  if (bytes != 0 && exceeds_data_limit(bytes)) return store.garbage() != 0 ? Admission::kWait : Admission::kRefuse;
+  if (machine_.is_automatic() && bytes > machine_.free_with_quarters(1)) {  // clients or a snapshot hold the memory
+    machine_.sample();
+    return Admission::kWait;
+  }
+  return !eviction_.limits() || bytes <= limit.headroom(store.used_memory()) ? Admission::kPropose : Admission::kRefuse;
 }
 
 // Logs a new ceiling for the memory budget, if it differs noticeably from the last one. Memory that eviction can free
 // counts as available, up to maxmemory, because a full cache must be able to run SUNIONSTORE.
 void MemoryLimiter::grant(std::uint64_t uncharged) {
-  if (!has_limit() || !group_.leading() || !has(Feature::kMemoryBudget, group_.feature_level())) return;
+  grant_for_machines();
+  if (!eviction_.limits() || !group_.leading() || !has(Feature::kMemoryBudget, group_.feature_level())) return;
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);
@@ -123,6 +156,16 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
     words.insert(words.end(), {std::to_string(granted_->per_write), std::to_string(granted_->refunds_above)});
   }
   group_.log(commands::CommandId::kGrantMemory, words);
+}
+
+void MemoryLimiter::grant_for_machines() {
+  if (!machine_.known() || !group_.leading()) return;
+  const std::optional<DataLimit::Grant> grant = data_limit_.next_grant(reservations_.uncharged_bytes());
+  if (!grant) return;
+  if (!has(Feature::kMachineBudget, group_.feature_level())) return data_limit_.forget_grant();
+  group_.log(commands::CommandId::kGrantMemory,
+             {std::string(commands::kMachineGrant), std::to_string(grant->ceiling),
+              std::to_string(grant->request_bytes), std::to_string(grant->inherited_bytes)});
 }
 
 bool MemoryLimiter::eviction_is_suspended() const {

@@ -2,14 +2,12 @@
 
 #include <algorithm>
 
+#include "base/grow_buffer.h"
+
 namespace redraft::replica {
 
 void grow_in_pieces(Host& host, std::string& bytes, std::size_t size) {
-  if (size <= kPayloadMax || size <= bytes.capacity()) return;
-  std::string larger;
-  larger.reserve(std::max(size, 2 * bytes.size()));
-  append_in_pieces(host, larger, bytes);
-  bytes.swap(larger);
+  if (size > kPayloadMax) grow_buffer(bytes, size, [&host] { host.pump(); });
 }
 
 void append_in_pieces(Host& host, std::string& to, std::string_view bytes) {

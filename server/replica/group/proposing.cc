@@ -13,11 +13,6 @@
 // is proposed when that batch is closed.
 
 namespace redraft::replica {
-namespace {
-
-constexpr std::size_t kCopyOnWriteMax = std::size_t{64} << 20;
-
-}  // namespace
 
 std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, SessionId writer) {
   if (header.id == commands::CommandId::kSetSetting) return log_settings(header, arguments, writer);
@@ -61,9 +56,14 @@ void Group::log_deferred(const CommandHeader& header, Arguments arguments, std::
   }
 }
 
-// Returns true if a snapshot's disk is too slow and copy-on-write data has piled up. No changes are applied meanwhile.
+// Returns true if a snapshot's disk is too slow and the old data that it needs have piled up. No changes are applied
+// meanwhile.
 bool Group::snapshot_iteration_lags() const {
-  return state_.store() != nullptr && state_.store()->walked_ahead() > kCopyOnWriteMax;
+  if (!snapshots_.taking()) return false;
+  const store::Store& store = *state_.store();
+  return store.walked_ahead() > machine_memory_.buffer_bytes() ||
+         store.abandoned_bytes() > machine_memory_.budget() / 8 ||
+         (store.walking() && !serving_leader_ && machine_memory_.free_budget() == 0);
 }
 
 // Returns true if a write of `size` bytes fits within the limit on uncommitted bytes. With nothing uncommitted, a write
@@ -74,7 +74,7 @@ bool Group::room_for(std::size_t size) const {
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();
   const std::size_t uncommitted = std::max(pipeline_.in_flight_bytes(), raft_bytes);
   if (uncommitted == 0 && !pipeline_.any_full()) return true;
-  return pipeline_.open_size() + uncommitted + size <= settings_.values().client_memory_max;
+  return pipeline_.open_size() + uncommitted + size <= log_.queued_bytes_max();
 }
 
 // Raft accepts no proposals during a leadership transfer, so the open batch waits. If the transfer succeeds, its

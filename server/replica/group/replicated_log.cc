@@ -164,12 +164,12 @@ void ReplicatedLog::log_lost_entries() const {
 void ReplicatedLog::send(const raft::Envelope& envelope) {
   const auto* reply = std::get_if<raft::AppendEntriesReply>(&envelope.message);
   if (reply == nullptr || reply->rejected) return send_(envelope);
-  const bool slow = !awaits_decision_ && committed_.bytes() > settings_.values().client_memory_max;
+  const bool slow = !awaits_decision_ && committed_.bytes() > queued_bytes_max();
   send_(flow_control_.pass(envelope, raft_->commit_index(), slow));
 }
 
 void ReplicatedLog::release_held_ack() {
-  if (raft_ == nullptr || (!awaits_decision_ && committed_.bytes() > settings_.values().client_memory_max / 2)) return;
+  if (raft_ == nullptr || (!awaits_decision_ && committed_.bytes() > queued_bytes_max() / 2)) return;
   if (const std::optional<raft::Envelope> reply = flow_control_.release(raft_->term())) send(*reply);
 }
 
@@ -254,6 +254,11 @@ void ReplicatedLog::watch_progress(bool leads, Time now) {
   if (now.monotonic_us <= progress_us_ + config.heartbeat_ticks * kTick_us) awaited_bytes_ = raft_->uncommitted_bytes();
   const std::uint64_t allowance_us = awaited_bytes_ / config.disk_bytes_per_tick_min * kTick_us;
   stalled_ = now.monotonic_us >= progress_us_ + kStalledAfter_us + allowance_us;
+}
+
+void ReplicatedLog::note_follower(std::uint64_t node, const PeerStatus& status, Time now) {
+  const bool has_advanced = std::exchange(applied_by_node_[node], status.applied_index) != status.applied_index;
+  if (has_advanced && status.unapplied_bytes >= kPayloadMax / 2) progress_us_ = now.monotonic_us;
 }
 
 // ---- Time

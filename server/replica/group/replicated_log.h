@@ -1,8 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -12,6 +14,7 @@
 #include "server/replica/group/backlog.h"
 #include "server/replica/host.h"
 #include "server/replica/metrics/timings.h"
+#include "server/replica/peers/peer_status.h"
 #include "server/replica/settings/settings.h"
 
 namespace redraft::replica {
@@ -96,6 +99,14 @@ class ReplicatedLog {
 
   [[nodiscard]] raft::NodeId last_leader() const { return last_leader_; }
 
+  // Returns the bound of the uncommitted entries, and that of the unapplied ones. A small machine lowers it.
+  [[nodiscard]] std::uint64_t queued_bytes_max() const {
+    return std::min(settings_.values().client_memory_max, machine_bytes_);
+  }
+  void limit_queues(std::uint64_t machine_bytes) { machine_bytes_ = machine_bytes; }
+  // A follower that is working off a backlog holds its acknowledgements back, which does not count as a stall.
+  void note_follower(std::uint64_t node, const PeerStatus& status, Time now);
+
  private:
   struct PendingAcks {
     raft::Ticket after;
@@ -140,6 +151,8 @@ class ReplicatedLog {
   std::uint64_t last_tick_us_ = 0;
   raft::LogIndex held_back_from_;   // the first index that thrifty replication holds back; 0 if none
   std::uint64_t spread_at_us_ = 0;  // when the next `Spread` step is due; 0 if none is needed
+  std::map<std::uint64_t, std::uint64_t> applied_by_node_;
+  std::uint64_t machine_bytes_ = ~std::uint64_t{0};
 };
 
 }  // namespace redraft::replica

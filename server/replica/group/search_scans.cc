@@ -53,7 +53,9 @@ void SearchScans::track_lag() {
 
 std::uint64_t SearchScans::bytes_max() const {
   const commands::MemoryLimit& limit = group_.memory_limit();
-  return limit.bytes == 0 ? commands::kNoTransientMax : limit.transient_max();
+  const MachineMemory& machine = group_.machine_memory();
+  return std::min(limit.bytes == 0 ? commands::kNoTransientMax : limit.transient_max(),
+                  machine.known() ? machine.budget() / 2 : commands::kNoTransientMax);
 }
 
 SearchScans::Id SearchScans::start(std::vector<std::string> command, std::string statistics, Done done) {
@@ -128,7 +130,7 @@ void SearchScans::rounds_cancelled() {
 
 bool SearchScans::can_advance(const Job& job) const {
   if (job.lost_barrier) return true;
-  if (job.round > group_.reads().passed()) return false;
+  if (job.round > group_.reads().passed() || group_.lacks_keys()) return false;
   if (job.is_long && !job.admitted && admitted_ >= kLongSearchesMax) return false;
   if (only_long_job_ != nullptr && (job.is_long || job.admitted)) return &job == only_long_job_;
   return job.merge != nullptr || !job.scan || job.scan->can_advance();

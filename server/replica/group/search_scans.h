@@ -52,7 +52,7 @@ class SearchScans {
   // Returns true while the node builds indexes because of `attach`, or for entries that it applies late. The
   // build after an FT.CREATE that all nodes apply at the same time does not count.
   [[nodiscard]] bool rebuilding() const { return behind_since_round_ && indexes_.building(); }
-  // Returns how much memory one search may use under maxmemory.
+  // Returns how much memory one search may use.
   [[nodiscard]] std::uint64_t bytes_max() const;
 
   // Waits for a read barrier and for the index to be complete, scans, and calls `done` once, never from inside `start`.

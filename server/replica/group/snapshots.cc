@@ -10,13 +10,13 @@
 #include "base/little_endian.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/disk/storage.h"
+#include "server/replica/group/replicated_log.h"
 
 namespace redraft::replica {
 namespace {
 
 constexpr std::size_t kPieceSize = TransferWindow::kPieceBytes;
 constexpr std::size_t kChunkSize = std::size_t{256} << 10;
-constexpr std::size_t kUnwrittenMax = std::size_t{16} << 20;
 constexpr std::size_t kAheadPerTurn = std::size_t{2} << 20;
 constexpr std::uint64_t kReceiveSilence_us = 20'000'000;
 constexpr std::uint64_t kRetryAfterFailure_us = 10'000'000;
@@ -56,11 +56,14 @@ void Snapshots::start(raft::LogIndex index, std::uint64_t bytes) {
 
 Status Snapshots::begin(Time now) {
   if (taking_) return Error{ErrorCode::kInvalid, "ERR Background save already in progress"};
+  if (awaits_keys()) return Error{ErrorCode::kInvalid, "LOADING This node is loading a snapshot from another node"};
+  if (!can_copy_requests())
+    return Error{ErrorCode::kInvalid, "OOM large requests in flight leave no memory for a snapshot"};
   now_ = now;
   begun_us_ = now.monotonic_us;
   taking_ = Taking{};
   taking_->metadata = node_.present_state();
-  node_.live_store().begin_walk();
+  node_.live_store().begin_walk([this] { submit_copies(); });
   pace_.begin(now.monotonic_us, node_.live_store().used_memory());
   BulkRequest create{.kind = BulkRequest::Kind::kCreate};
   create.metadata = file_metadata(taking_->metadata, node_.live_store().clock_ms(), node_.live_store().feature_level());
@@ -110,12 +113,18 @@ void Snapshots::turn(Time now, const Load& load) {
   if (taking_ && !taking_->walked && !node_.live_store().walking()) {
     cancel(Error{ErrorCode::kInvalid, "ERR the snapshot was cancelled because this group has joined a cluster"});
   }
-  if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_) {
+  if (keys_ == Keys::kDropped && node_.live_store().garbage() == 0) {
+    keys_ = Keys::kLoading;
+    host_.submit(BulkRequest{.kind = BulkRequest::Kind::kLoadKeys, .index = installed_->metadata.index.value});
+  }
+  if (due() && !taking_ && !receiving_ && now.monotonic_us >= retry_at_us_ && !awaits_keys() && can_copy_requests()) {
     if (bytes_since_ >= interval_bytes()) advise_larger_log();
     Status begun = begin(now);
     ensure(begun.ok(), "a snapshot can begin when none is being taken");
   }
+  is_in_walk_ = true;
   if (taking_) walk(load);
+  is_in_walk_ = false;
   const auto abandoned = std::ranges::find_if(sending_, [&](const auto& one) {
     return one.second.fetched && now.monotonic_us >= one.second.heard_us + kReceiveSilence_us;
   });
@@ -189,12 +198,18 @@ void Snapshots::walk(const Load& load) {
   moment.working = std::exchange(applied_, entries_since_) != entries_since_ || moment.working;
   moment.log_share = log_share();
   const std::size_t allowed = pace_.allowance(moment);
-  if (taking_->walked || taking_->unwritten_bytes > kUnwrittenMax) return;
+  if (taking_->walked || taking_->unwritten_bytes > node_.machine_memory().buffer_bytes() / 4) return;
   store::Store& store = node_.live_store();
   // Data that writes have copied occupies memory until it is submitted, so it does not wait for the pace.
   if (allowed == 0 && store.walked_ahead() < kChunkSize) return;
   const std::size_t before = taking_->gathered.size();
   bool more = store.walk(taking_->gathered, allowed);
+  // A step ends with its value, which may be much smaller than the slice.
+  for (std::size_t size = before;
+       more && size < taking_->gathered.size() && taking_->gathered.size() < before + allowed;) {
+    size = taking_->gathered.size();
+    more = store.walk(taking_->gathered, before + allowed - size);
+  }
   pace_.took(taking_->gathered.size() - before);
   // One entry may have made many copies.
   for (std::size_t taken = 0; more && taken < kAheadPerTurn && store.walked_ahead() >= kChunkSize;) {
@@ -206,6 +221,24 @@ void Snapshots::walk(const Load& load) {
   if (more) return;
   taking_->walked = true;
   host_.submit(BulkRequest{.kind = BulkRequest::Kind::kFinish});
+}
+
+// One command can make copies of any size, so it waits for the disk.
+void Snapshots::submit_copies() {
+  const MachineMemory& machine = node_.machine_memory();
+  store::Store& store = node_.live_store();
+  if (is_in_walk_ || !machine.known() || store.walked_ahead() <= machine.buffer_bytes()) return;
+  for (; taking_ && store.walked_ahead() > 0; host_.pump()) {
+    if (taking_->unwritten_bytes > machine.buffer_bytes()) continue;
+    submit_gathered();
+    ensure(store.walk(taking_->gathered, 0), "an iteration does not end while a change is being copied for it");
+    submit_gathered();
+  }
+}
+
+bool Snapshots::can_copy_requests() const {
+  const std::uint64_t bytes = node_.live_fragments().bytes() + node_.live_store().session_table().reply_bytes();
+  return bytes <= node_.machine_memory().free_with_quarters(2) / 4;
 }
 
 void Snapshots::submit_gathered() {
@@ -445,7 +478,11 @@ void Snapshots::received(BulkDone done) {
   node_.send_bulk(done.node, encode_frame(kProgress, done.key, done.received), {});
   if (done.received < done.key.size) return;
   receiving_->loading = true;
-  BulkRequest load{.kind = BulkRequest::Kind::kLoad};
+  const MachineMemory& machine = node_.machine_memory();
+  const std::uint64_t senders_bytes = peers_.view(done.node).status.memory_bytes;
+  const bool fits =
+      std::max(senders_bytes, node_.live_store().used_memory()) < machine.free_budget() / 2 && !awaits_keys();
+  BulkRequest load{.kind = fits ? BulkRequest::Kind::kLoad : BulkRequest::Kind::kVerify};
   load.index = done.index;
   load.key = done.key;
   host_.submit(std::move(load));
@@ -468,6 +505,19 @@ void Snapshots::loaded(BulkDone done) {
   node_.queue_raft_input(raft::SnapshotReceived{metadata});
 }
 
+void Snapshots::keys_loaded(BulkDone done) {
+  if (installed_ == nullptr || installed_->store != nullptr) return;
+  if (installed_->metadata.index.value != done.index) {  // a newer snapshot has arrived meanwhile
+    keys_ = Keys::kDropped;
+  } else if (done.error) {
+    host_.log(LogLevel::kWarning,
+              fmt::format("Cannot load the snapshot at index {}, exiting: {}", done.index, done.error->message));
+    host_.stop(kUnreadableLogStatus);
+  } else {
+    installed_ = std::move(done.loaded);
+  }
+}
+
 void Snapshots::give_up_receiving() {
   const raft::LogIndex index = receiving_->metadata.index;
   receiving_.reset();
@@ -488,6 +538,9 @@ void Snapshots::bulk_done(BulkDone done) {
     case BulkRequest::Kind::kReceive:
       received(std::move(done));
       return;
+    case BulkRequest::Kind::kLoadKeys:
+      return keys_loaded(std::move(done));
+    case BulkRequest::Kind::kVerify:
     case BulkRequest::Kind::kLoad:
       loaded(std::move(done));
       return;

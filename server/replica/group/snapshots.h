@@ -10,6 +10,7 @@
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"
 #include "server/replica/disk/snapshot_files.h"
+#include "server/replica/group/machine_memory.h"
 #include "server/replica/group/snapshot_pace.h"
 #include "server/replica/group/transfer_window.h"
 #include "server/replica/host.h"
@@ -28,6 +29,7 @@ class Snapshots {
    public:
     virtual ~Node() = default;
     [[nodiscard]] virtual store::Store& live_store() = 0;
+    [[nodiscard]] virtual MachineMemory& machine_memory() = 0;
     [[nodiscard]] virtual const Fragments& live_fragments() const = 0;
     // Returns the metadata of the state that is applied now.
     [[nodiscard]] virtual raft::SnapshotMetadata present_state() const = 0;
@@ -82,11 +84,25 @@ class Snapshots {
 
   [[nodiscard]] bool taking() const { return taking_.has_value(); }
   [[nodiscard]] bool receiving() const { return receiving_.has_value(); }
-  [[nodiscard]] bool busy() const { return taking_.has_value() || !sending_.empty() || receiving_.has_value(); }
+  [[nodiscard]] bool busy() const {
+    return taking_.has_value() || !sending_.empty() || receiving_.has_value() || awaits_keys();
+  }
   [[nodiscard]] raft::LogIndex index() const { return index_; }
   // Returns the state loaded from a received snapshot once Raft has accepted it, and null otherwise.
-  [[nodiscard]] std::unique_ptr<LoadedSnapshot> take_installed() { return std::move(installed_); }
+  [[nodiscard]] std::unique_ptr<LoadedSnapshot> take_installed() {
+    keys_ = Keys::kPresent;
+    return std::move(installed_);
+  }
   [[nodiscard]] bool has_installed() const { return installed_ != nullptr; }
+  // A snapshot that does not fit beside the live state is first only verified. The node drops its keys and calls
+  // `await_keys`, and the snapshot is loaded when they are freed.
+  [[nodiscard]] bool must_load_keys(raft::LogIndex applied) const {
+    return installed_ != nullptr && installed_->store == nullptr && installed_->metadata.index > applied;
+  }
+  void await_keys() { keys_ = Keys::kDropped; }
+  [[nodiscard]] bool awaits_keys() const { return keys_ != Keys::kPresent; }
+  // Returns false while the incomplete requests and stored replies in the state are too large to be copied.
+  [[nodiscard]] bool can_copy_requests() const;
   // The state from `take_installed` has replaced the live one.
   void swapped_in(const raft::SnapshotMetadata& metadata);
   void drop_walk();  // the live store is about to be replaced
@@ -94,6 +110,7 @@ class Snapshots {
   std::uint64_t log_bytes = 0;
 
  private:
+  enum class Keys : std::uint8_t { kPresent, kDropped, kLoading };
   struct Taking {
     raft::SnapshotMetadata metadata;
     bool walked = false;
@@ -123,6 +140,8 @@ class Snapshots {
   void advise_larger_log();
   void walk(const Load& load);
   void submit_gathered();
+  void submit_copies();
+  void keys_loaded(BulkDone done);
   [[nodiscard]] std::uint64_t interval_bytes() const;
   [[nodiscard]] std::uint64_t interval_entries() const;
   [[nodiscard]] double log_share() const;
@@ -155,6 +174,7 @@ class Snapshots {
   std::uint64_t often_until_us_ = 0;  // a snapshot that begins before this time counts as frequent
   std::uint64_t advise_at_us_ = 0;    // the earliest time for the next warning
   bool wanted_ = false;
+  bool is_in_walk_ = false;
   double first_share_ = 1;  // the first snapshot is due after this fraction of the usual interval
   std::optional<Taking> taking_;
   SnapshotPace pace_;                         // of `taking_`
@@ -164,6 +184,7 @@ class Snapshots {
   std::optional<Receiving> receiving_;
   std::unique_ptr<LoadedSnapshot> offered_;  // reported to Raft, but not accepted yet
   std::unique_ptr<LoadedSnapshot> installed_;
+  Keys keys_ = Keys::kPresent;
 };
 
 }  // namespace redraft::replica

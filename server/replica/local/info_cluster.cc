@@ -97,8 +97,8 @@ void Info::raft() {
   number("raft_audit_undecided", view_.audit.undecided);
   number("raft_audit_differences", view_.audit.differences);
   number("raft_audit_last_differed_node", view_.audit.last_differed);
-  constexpr std::array<std::string_view, 6> kRefusals{"no",       "disk-full",    "no-commits",
-                                                      "diverged", "min-replicas", "maxmemory"};
+  constexpr std::array<std::string_view, 7> kRefusals{"no",           "disk-full", "no-commits",     "diverged",
+                                                      "min-replicas", "maxmemory", "data-memory-max"};
   field("raft_writes_refused", kRefusals[static_cast<std::size_t>(view_.write_refusal)]);
   field("raft_weak_settings", weak_settings(context_, /*only_unconfigured=*/false));
   field("raft_weak_settings_unconfigured", weak_settings(context_, /*only_unconfigured=*/true));
@@ -149,6 +149,9 @@ void Info::raft() {
   number("raft_disk_bytes", view_.process.disk_bytes);
   number("raft_disk_free_bytes", view_.process.disk_free_bytes);
   number("raft_usable_memory_bytes", view_.process.usable_memory_bytes);
+  number("raft_data_memory_max", view_.data_bytes_max);
+  number("raft_client_budget_bytes", view_.client_budget_bytes);
+  number("raft_clients_waiting_for_memory", view_.clients_waiting_for_memory);
 }
 
 // Shows the status that each node reports once a second, so that one node can be queried for all. A node that is down

@@ -96,7 +96,15 @@ struct AuditView {
 };
 
 // Why this node refuses writes, apart from not being the leader.
-enum class WriteRefusal : std::uint8_t { kNone, kDiskFull, kNoCommits, kDiverged, kMinReplicas, kMaxmemory };
+enum class WriteRefusal : std::uint8_t {
+  kNone,
+  kDiskFull,
+  kNoCommits,
+  kDiverged,
+  kMinReplicas,
+  kMaxmemory,
+  kDataMemoryMax
+};
 
 // A Redis server that copies this node, or somebody who takes a dump.
 struct RedisReplicaView {
@@ -178,6 +186,9 @@ struct NodeView {
   WriteRefusal write_refusal = WriteRefusal::kNone;
   std::uint64_t proxy_sessions = 0;  // in the replicated table
   std::uint64_t proxy_session_bytes = 0;
+  std::uint64_t data_bytes_max = 0;  // 0 if there is no limit
+  std::uint64_t client_budget_bytes = 0;
+  std::uint64_t clients_waiting_for_memory = 0;
   bool disk_stalled = false;                 // a sync of the Raft log is overdue
   bool repairing = false;                    // the node does not vote until its peers have restored its data
   std::string_view paused_actions = "none";  // CLIENT PAUSE: none, write or all

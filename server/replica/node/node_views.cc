@@ -147,11 +147,15 @@ void NodeViews::view_conditions(local::NodeView& view) const {
   } else if (group.leading() && values.needs_replicas() && view.good_replicas < values.min_replicas_to_write) {
     view.write_refusal = local::WriteRefusal::kMinReplicas;
   } else if (group.lacks_memory()) {
-    view.write_refusal = local::WriteRefusal::kMaxmemory;
+    view.write_refusal =
+        group.exceeds_data_limit() ? local::WriteRefusal::kDataMemoryMax : local::WriteRefusal::kMaxmemory;
   }
   if (const store::Store* const store = node_.group().state().store()) {
     view.proxy_sessions = store->session_table().size();
     view.proxy_session_bytes = store->session_table().reply_bytes();
+    view.data_bytes_max = node_.group().data_limit().bytes() % MachineMemory::kUnlimited;
+    view.client_budget_bytes = node_.group().machine_memory().budget() % MachineMemory::kUnlimited;
+    view.clients_waiting_for_memory = node_.clients().budget().waiting();
   }
   view.disk_stalled = group.replicated_log().sync_wait_us(node_.now()) >= kSyncOverdue_us;
   view.repairing = !group.raft()->may_vote();

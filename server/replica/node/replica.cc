@@ -40,6 +40,10 @@ void Replica::output_taken(Session& session) {
 void Replica::client_closed(Session& session) {
   node_->clients().closed(session);
 }
+std::uint64_t Replica::buffer_bytes_max() {
+  return node_->group().machine_memory().buffer_bytes();
+}
+
 std::uint64_t Replica::clients_memory_max() {
   // Less would leave nobody to raise it.
   constexpr std::uint64_t kMin = std::uint64_t{128} << 10;

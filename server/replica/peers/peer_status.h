@@ -43,6 +43,8 @@ struct PeerStatus {
   std::uint64_t drained = 0;              // 1 after CLUSTER DRAIN
   std::uint64_t impaired = 0;             // 1 while the node is stopping, halted or being repaired, or its disk is full
   std::uint64_t script_memory_bytes = 0;  // what one script may take on this node
+  std::uint64_t data_bytes_max = 0;       // the data that this node can hold; 0 if there is no limit
+  std::uint64_t capacity_bytes = 0;       // the same for the data and one request together
 };
 
 // Encodes up to eight characters as one field.
@@ -69,7 +71,8 @@ inline constexpr auto kStatusFields =
                    &PeerStatus::tls_port,        &PeerStatus::blank,         &PeerStatus::leader_priority,
                    &PeerStatus::version,         &PeerStatus::commit,        &PeerStatus::http_port,
                    &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us,
-                   &PeerStatus::drained,         &PeerStatus::impaired,      &PeerStatus::script_memory_bytes});
+                   &PeerStatus::drained,         &PeerStatus::impaired,      &PeerStatus::script_memory_bytes,
+                   &PeerStatus::data_bytes_max,  &PeerStatus::capacity_bytes});
 // The first release has this many status fields and ignores a longer status.
 inline constexpr std::size_t kFirstStatusFields = 3;
 

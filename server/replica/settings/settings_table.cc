@@ -468,6 +468,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     memory("snapshot-tail-bytes", kOurs, "67108864", 0, kLongMax, {}, take_number<&Values::snapshot_tail_bytes>),
     integer("audit-interval", kOurs, "600", 0, kUintMax, {}, take_number<&Values::audit_interval_s>),
     integer("snapshot-tail-entries", kOurs, "10000", 0, kLongMax, {}, take_number<&Values::snapshot_tail_entries>),
+    memory("data-memory-max", kOurs, "-1", -1, kLongMax, {}, take_threshold<&Values::data_memory_max>),
     memory("client-memory-max", kOurs, "67108864", 1 << 20, kLongMax, {}, take_number<&Values::client_memory_max>),
     integer("search-graph-min-vectors", kOurs, "4096", 1, kLongMax, {}, take_number<&Values::search_graph_min_vectors>),
     integer("busy-poll", kOurs, "0", 0, 1000000, {}, take_number<&Values::busy_poll_us>),

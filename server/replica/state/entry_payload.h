@@ -44,6 +44,8 @@ struct CommandHeader {
 
 // From feature level 4 on, this bit in the first detail of a script call or transaction is Context::sees_all_shards.
 inline constexpr std::uint64_t kSeesAllShards = 4;
+// In the same place, with kMachineBudget: a transaction's client speaks RESP3, so every node measures that reply.
+inline constexpr std::uint64_t kRepliesInResp3 = 3;
 
 // One encoded command; also what a transaction queues.
 [[nodiscard]] std::size_t encoded_size(const CommandHeader& header, std::span<const std::string_view> arguments);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/waiters.h"
 #include "server/replica/state/shards/split_replies.h"
 #include "server/replica/state/state_machine.h"
@@ -66,17 +67,17 @@ void StateMachine::execute_once(const Applied& command, resp::Writer& reply, Ran
     commands::unblock_waiter(context, {waiter->node, waiter->connection, waiter->number},
                              commands::UnblockReason::kError);
   }
-  std::string text;
-  resp::Writer writer(text, command.once.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
+  commands::StoredReply stored(reply, command.once.resp3);
   Applied alone = command;
   alone.once = {};
-  execute(alone, writer, ran);
+  execute(alone, stored.writer, ran);
   if (ran.waits) {
     const Caller caller = command.caller();
     return answers.wait({caller.node, caller.connection, caller.number}, {*id, command.once.resp3});
   }
-  if (!ran.refused) answers.add(ran.reply_follows ? commit_marker_of(*id) : *id, token(), command.once.resp3, text);
-  reply.raw(text);
+  if (!ran.refused)
+    answers.add(ran.reply_follows ? commit_marker_of(*id) : *id, token(), command.once.resp3, stored.text_for_id());
+  reply.take(stored.writer);
 }
 
 }  // namespace redraft::replica

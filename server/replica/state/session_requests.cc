@@ -72,15 +72,15 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   }
   // The writer of a client on this node has the mark's protocol already.
   reply.set_protocol(mark.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
-  const std::size_t begin = reply.out().size();
+  const resp::Writer::Deferred start = reply.defer();
   ran.request = request;
   if (ran.is_read) store_->begin_read(command.clock_ms);
   execute(command, reply, ran);
   if (ran.is_read) static_cast<void>(store_->end_read());
   if (ran.waits) return table.block(request, mark.resp3);
   if (ran.is_misplaced) return;
-  const std::string_view text(reply.out().data() + begin, reply.out().size() - begin);
-  table.add(*session, request.number, mark.reply_is_local && !ran.refused ? SessionTable::kReplyLost : text);
+  mark.reply_is_local && !ran.refused ? table.add(*session, request.number, SessionTable::kReplyLost)
+                                      : table.add(*session, request.number, reply, start);
   if (ran.is_read || ran.refused) return;
   session->token = ran.earlier_index != 0 ? ran.earlier_index : token();
   if (command.header.id == commands::CommandId::kShardCommit) session->commit_token = token();

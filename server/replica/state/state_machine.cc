@@ -1,4 +1,5 @@
 #include "server/replica/state/state_machine.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/script_inputs.h"
 #include "server/replica/state/applied_acl.h"
 
@@ -186,6 +187,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
   context.origin = command.caller();
   context.user = command.header.user;
   context.applying = true;
+  if ((command.header.details[0] & kRepliesInResp3) == kRepliesInResp3 && command.header.id != CommandId::kFragment) {
+    reply.set_protocol(resp::Writer::Protocol::kResp3);
+  }
   switch (command.header.id) {
     case CommandId::kShardStep:
       shard_entries_.apply_step(context);
@@ -290,7 +294,11 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
   if (commands::is_script_call(id) && needs_undo_log(context)) {
     ran.refused = !run_undoably(context, false, commands::execute);
   } else if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
-    commands::run_refunding(context, commands::execute);
+    commands::run_within(context, commands::request_memory_max(context),
+                         [](commands::Context& inner) { commands::run_refunding(inner, commands::execute); });
+  } else if (commands::is_open_ended(*context.command) ||
+             commands::may_return_values(*context.command, context.arguments)) {
+    commands::run_within(context, commands::request_memory_max(context), commands::execute);
   } else {
     commands::execute(context);
   }

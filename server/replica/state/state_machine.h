@@ -158,7 +158,9 @@ class StateMachine {
   void end_session(commands::Context& context);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   bool run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
-  void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
+  void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments,
+                  std::uint64_t bytes_max);
+  [[nodiscard]] std::uint64_t transaction_memory_max(const commands::Context& context) const;
   void run_change_for_all(commands::Context& context, const commands::Command& command, Arguments arguments);
   bool refuse_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
   void add_fragment(commands::Context& context, const Applied& command, Ran& ran);

@@ -41,22 +41,37 @@ std::uint32_t select_queued(const store::Store& store, std::span<const std::stri
   return static_cast<std::uint32_t>(*wanted);
 }
 
-// Replaces the last queued command's reply, which starts at offset `begin`, with an error if the transaction's whole
-// reply, which starts at offset `first`, has grown too large. The command itself has still run on every node.
-void bound_reply(commands::Context& context, std::size_t first, std::size_t begin) {
-  std::string& reply = context.reply.out();
+// Without kMachineBudget: replaces the last queued command's reply, which starts at `start` and offset `begin`, with an
+// error if the transaction's whole reply, which starts at offset `first`, has grown too large. The command has still
+// run.
+void legacy_bound_reply(commands::Context& context, std::size_t first, std::size_t begin,
+                        resp::Writer::Deferred start) {
+  if (context.has(Feature::kMachineBudget)) return;
+  const std::uint64_t size = context.reply.size();
   const std::uint64_t bytes_max = commands::transient_max(context);
-  const bool is_small = reply.size() - begin <= 2 * commands::kReplyDropped.size();
-  if (is_small || reply.size() - first <= bytes_max || begin - first <= bytes_max / 2) return;
-  reply.resize(begin);
+  const bool is_small = size - begin <= 2 * commands::kReplyDropped.size();
+  if (is_small || size - first <= bytes_max || begin - first <= bytes_max / 2) return;
+  context.reply.rollback(start);
   context.reply.error(commands::kReplyDropped);
 }
 
-// Redis never refuses a write for lack of memory once EXEC has begun, so the other commands must not run without it.
-void abort_if_out_of_memory(commands::Context& context, std::size_t reply_begin) {
-  const std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
-  if (!reply.starts_with("-OOM ") || !context.has(Feature::kAtomicScripts)) return;
-  context.surroundings.abort_request(reply.substr(0, reply.find('\r')));
+// Returns true if the nominal size of the command's reply is the same on every node.
+bool has_replicated_reply(const Command& command) {
+  if (command.where != commands::Where::kLeader || (command.categories & commands::kSearchCategory) != 0) return false;
+  return command.range.first != 0 || command.find_keys != nullptr || command.is(commands::kWrite) ||
+         command.id == CommandId::kKeys;
+}
+
+// Returns true if a transaction that has run the command can be discarded only by undoing it.
+bool has_effect(const Command& command) {
+  return !command.is(commands::kReadonly) && command.id != CommandId::kClientOnce && command.id != CommandId::kSelect &&
+         command.id != CommandId::kClusterReplicated;
+}
+
+// Returns the error if a queued command has lacked memory. A script can return any error, and reports its own limits.
+std::string_view shortage_in(const Command& command, std::string_view reply, bool is_too_large) {
+  if (commands::is_script_call(command)) return is_too_large ? commands::kOverFreeMemory : std::string_view();
+  return reply.starts_with("-OOM ") ? reply.substr(1, reply.find('\r') - 1) : std::string_view();
 }
 
 // A batch from the source of REPLICAOF begins with its starting position in the source's stream and its database.
@@ -176,6 +191,7 @@ bool StateMachine::run_transaction(commands::Context& context) {
   const bool is_kept = run_queued_commands(context, batch ? batch->db : context.db,
                                            lacks_memory || (context.applying && scripts_.lacks_memory(true)));
   replicating_ = false;
+  if (batch && !is_kept) store_->set_setting(store::Store::kSourcePosition, batch->from);
   return is_kept;
 }
 
@@ -198,9 +214,18 @@ void StateMachine::run_permitted_command(commands::Context& context) {
     context.db = select_queued(*store_, arguments, context.reply, context.db);
     return;
   }
-  const std::size_t begin = context.reply.out().size();
-  run_queued(context, command, arguments);
-  bound_reply(context, 0, begin);
+  const resp::Writer::Deferred start = context.reply.defer();
+  const std::size_t begin = context.reply.size();
+  run_queued(context, command, arguments, commands::request_memory_max(context));
+  legacy_bound_reply(context, 0, begin, start);
+}
+
+std::uint64_t StateMachine::transaction_memory_max(const commands::Context& context) const {
+  constexpr std::uint64_t kCopiesOfPartReplies = 8;  // on their way to the coordinator and to its client
+  const std::uint64_t bytes = commands::request_memory_max(context);
+  if (!permitted_ || bytes == commands::kNoTransientMax) return bytes;
+  const bool was_rehearsed = store_->rewound_ms() != 0 && store_->journal() == nullptr;
+  return was_rehearsed ? commands::kNoTransientMax : bytes / kCopiesOfPartReplies;
 }
 
 // Returns false if the transaction was undone.
@@ -211,22 +236,35 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   // Count the commands first, because inserting the array header afterwards would have to move all the replies.
   std::size_t count = 0;
   store::Steps steps(breather_);
+  std::uint64_t memory_left = transaction_memory_max(context);
+  const bool is_bounded = memory_left != commands::kNoTransientMax;
   bool may_be_ended = memory_budget_.has_extra_margin();
-  for (; reader.next(header, arguments); ++count, steps.step()) may_be_ended |= commands::is_script_call(header.id);
+  bool has_script = false;
+  for (bool follows_effect = false; reader.next(header, arguments); ++count, steps.step()) {
+    const Command* const command = commands::find_command(header.id);
+    ensure(command != nullptr, "a queued command is in the table of every node that applies it");
+    has_script = has_script || commands::is_script_call(header.id);
+    may_be_ended = may_be_ended || has_script ||
+                   (is_bounded && follows_effect && commands::may_return_values(*command, arguments));
+    follows_effect = follows_effect || has_effect(*command);
+  }
   ensure(!reader.malformed(), "an entry's queued commands are well-formed");
-  // Another shard, or the source of REPLICAOF, may have run its share already.
-  if (may_be_ended && !permitted_ && !replicating_ && needs_undo_log(context)) {
+  // Another shard may have run its share already. The link of REPLICAOF sends a batch again if memory was lacking.
+  if (may_be_ended && !permitted_ && (!replicating_ || (is_bounded && !has_script)) && needs_undo_log(context)) {
     return run_undoably(context, true, [&](commands::Context& inner) { run_queued_commands(inner, db, lacks_memory); });
   }
   const bool is_surrounded = shard_entries_.defers_waiters() || store_->journal() != nullptr;
   reader = CommandReader(context.arguments[2]);
-  const std::size_t first = context.reply.out().size();
+  const resp::Writer::Deferred whole = context.reply.defer();
+  const std::size_t first = context.reply.size();
+  const std::uint32_t first_db = context.db;
+  bool may_discard = !permitted_ && !has_script;
+  bool knows_protocol = context.has(Feature::kMachineBudget);
   context.reply.array(count);
   scripts_.set_entry_lacks_memory(lacks_memory);
   while (reader.next(header, arguments)) {
     steps.step();
     const Command* command = commands::find_command(header.id);
-    ensure(command != nullptr, "a queued command is in the table of every node that applies it");
     context.db = db;
     if (command->id == CommandId::kSelect) {
       if (context.has(Feature::kAclDatabases) && refuse_queued(context, *command, arguments)) continue;
@@ -238,18 +276,35 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
       continue;
     }
     if (refuse_queued(context, *command, arguments)) continue;
-    const std::size_t begin = context.reply.out().size();
+    const resp::Writer::Deferred start = context.reply.defer();
+    const std::size_t begin = context.reply.size();
+    const std::size_t offset = context.reply.out().size();
     context.command = command;
     context.arguments = arguments;
     if (is_surrounded && !context.surroundings.enter_command(context)) break;
     header.number == kForAllNodes ? run_change_for_all(context, *command, arguments)
-                                  : run_queued(context, *command, arguments);
+                                  : run_queued(context, *command, arguments, memory_left);
     if (is_surrounded) context.surroundings.leave_command(context);
-    if (is_surrounded && command->is(commands::kWrite)) abort_if_out_of_memory(context, begin);
-    if (!shard_entries_.rehearses()) {
-      replies_.queued_ran(context, *command, arguments, std::string_view(context.reply.out()).substr(begin));
+    const std::string_view reply = std::string_view(context.reply.out()).substr(offset);
+    if (!shard_entries_.rehearses()) replies_.queued_ran(context, *command, arguments, reply);
+    knows_protocol = knows_protocol && command->id != CommandId::kHello;  // only the client's node runs HELLO
+    if (knows_protocol && context.applying && has_replicated_reply(*command)) {
+      // Redis never refuses a command for lack of memory once EXEC has begun, so the others must not run without it.
+      const std::uint64_t bytes = context.reply.nominal_size(start);
+      const std::string error(shortage_in(*command, reply, bytes > memory_left));
+      if (!error.empty() && store_->journal() != nullptr) {
+        context.surroundings.abort_request('-' + error);
+      } else if (!error.empty() && may_discard) {
+        context.reply.rollback(whole);
+        context.reply.error("EXECABORT Transaction discarded because of: " + error);
+        scripts_.set_entry_lacks_memory(false);
+        context.db = first_db;
+        return false;
+      }
+      if (is_bounded) memory_left -= std::min(bytes, memory_left);
     }
-    bound_reply(context, first, begin);
+    may_discard = may_discard && !has_effect(*command);
+    legacy_bound_reply(context, first, begin, start);
     if (scripts_.wants_log()) return true;  // the whole transaction will run again as a log entry
   }
   scripts_.set_entry_lacks_memory(false);
@@ -259,7 +314,8 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   return true;
 }
 
-void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments) {
+void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments,
+                              std::uint64_t bytes_max) {
   if (command.where == commands::Where::kForward) {
     const bool sharded = command.id == CommandId::kSpublish;
     // An UndoLog holds the message back while the transaction can be undone.
@@ -275,16 +331,23 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
   }
   context.may_block = false;
   const std::size_t begin = context.reply.out().size();
+  const auto run = [this](commands::Context& queued) {
+    if (memory_budget_.has_extra_margin()) return commands::execute_charged(queued);
+    memory_budget_.refunds_ordinary_writes() ? commands::run_refunding(queued, commands::execute)
+                                             : commands::execute(queued);
+  };
   if (commands::is_script_call(command) && needs_undo_log(context)) {
     run_undoably(context, false, commands::execute);  // the transaction cannot be undone, but its script can
-  } else if (memory_budget_.has_extra_margin()) {
-    commands::execute_charged(context);
-  } else if (memory_budget_.refunds_ordinary_writes()) {
-    commands::run_refunding(context, commands::execute);
+  } else if (context.applying && !commands::is_script_call(command)) {
+    commands::run_within(context, bytes_max, run);
   } else {
-    commands::execute(context);
+    const std::uint64_t memory_left = context.memory_left;
+    run(context);
+    context.memory_left = memory_left;
   }
-  if (context.from_source && std::string_view(context.reply.out()).substr(begin).starts_with('-')) {
+  const std::string_view reply = context.from_source ? std::string_view(context.reply.out()).substr(begin) : "";
+  const bool is_sent_again = reply.starts_with("-OOM ") && (store_->journal() != nullptr || !has_effect(command));
+  if (reply.starts_with('-') && !is_sent_again) {
     commands::count_left_out(*store_);
   }
 }

@@ -53,7 +53,7 @@ bool run_undoably(commands::Context& context, bool is_transaction, const std::fu
   inner.may_block = false;
   inner.sees_all_shards = context.sees_all_shards;
   inner.from_source = context.from_source;
-  const std::size_t reply_begin = context.reply.out().size();
+  const resp::Writer::Deferred start = context.reply.defer();
   log.begin(inner, context.sees_all_shards ? UndoLog::Mode::kAllShards : UndoLog::Mode::kOneShard);
   run(inner);
   const std::string why = log.active() ? log.script_error(is_transaction) : std::string();
@@ -62,7 +62,7 @@ bool run_undoably(commands::Context& context, bool is_transaction, const std::fu
     context.db = inner.db;
   } else {
     log.undo();
-    context.reply.out().resize(reply_begin);
+    context.reply.rollback(start);
     context.reply.error(why);
   }
   if (context.may_block && context.store.waiters().any_ready()) commands::serve_waiters(context);
@@ -117,6 +117,8 @@ bool UndoLog::enter_command(commands::Context& context) {
   }
   if (!active()) return true;
   if (!script_error(false).empty() || !node_.enter_command(context)) return false;
+  // StateMachine::run_transaction restores the position of REPLICAOF.
+  if (context.command->id == commands::CommandId::kClusterReplicated && context.argument_count() == 5) return true;
   if (can_undo(*context.command, context.level)) {
     if (journal_->is_legacy()) legacy_save_keys(context);
     return true;

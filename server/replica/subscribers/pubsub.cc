@@ -40,6 +40,7 @@ bool PubSub::subscribe(Session& session, Kind kind, std::string_view name) {
   sessions.emplace(session.id(), &session);
   history_.set(count_key(kind, name), sessions.size());
   memory_ += memory_of(name);
+  session.budget.name_bytes += memory_of(name);
   return true;
 }
 
@@ -54,6 +55,7 @@ bool PubSub::unsubscribe(Session& session, Kind kind, std::string_view name) {
   history_.set(count_key(kind, name), found->second.size());
   if (found->second.empty()) all.erase(found);
   memory_ -= memory_of(name);
+  session.budget.name_bytes -= memory_of(name);
   names.erase(known);  // `name` may be a view of it
   if (session.subscriptions->empty()) session.subscriptions.reset();
   return true;

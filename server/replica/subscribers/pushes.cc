@@ -8,7 +8,7 @@ void Pushes::send(Session& session, std::string_view bytes) {
     if (!bytes_.ends_with(bytes)) bytes_ += bytes;
     waiting_.push_back({session.id(), bytes_.size() - bytes.size(), bytes.size()});
   } else {
-    session.output() += bytes;
+    session.writer().append(bytes);
     report_(session);
   }
   steps_.step(bytes.size());

@@ -32,7 +32,7 @@ Status check_free_space(const std::vector<http::Info>& leaders, std::uint64_t by
     const auto limit = [&info](std::string_view name) {
       return info.number(name) == 0 ? std::numeric_limits<double>::infinity() : info.number(name);
     };
-    double memory_max = limit("raft_usable_memory_bytes");
+    double memory_max = std::min(limit("raft_usable_memory_bytes"), limit("raft_data_memory_max"));
     if (info.text("maxmemory_policy") == "noeviction") memory_max = std::min(memory_max, limit("maxmemory"));
     memory += std::max(0.0, memory_max - info.number("used_memory_dataset"));
     disk += limit("raft_disk_free_bytes");

@@ -41,7 +41,7 @@ class ProxyPort final : public ClientPort, private proxy::Host, private Node::Ow
   [[nodiscard]] std::uint64_t now_ms() const override { return schedule_.now_us() / 1000 + 1; }
   [[nodiscard]] std::uint64_t wall_ms() const override { return kWallAtStart_ms + now_ms(); }
   [[nodiscard]] std::uint64_t random_number() override { return random_.next(); }
-  [[nodiscard]] bool has_room_for(std::size_t) const override { return true; }
+  [[nodiscard]] std::uint64_t free_memory(bool) override { return ~std::uint64_t{0}; }
   void warn(const std::string& line) override {
     if (node_ != nullptr) node_->log(replica::LogLevel::kWarning, line);
   }

@@ -468,7 +468,7 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     }
     store.begin_read(context.clock_ms);
     try {
-      request.plan.split ? request.plan.join_read(attempts_.at(id), id.shard, context, group_.poison().reads())
+      request.plan.split ? request.plan.join_read(attempts_.at(id), id.shard, context, group_)
                          : run_guarded_read(context, group_.poison().reads());
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
       reply.clear();

@@ -193,8 +193,8 @@ std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& atte
 }
 
 void CrossShardPlan::join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,
-                               PoisonReads& poison_reads) const {
-  run_read_share(context, split->commands_of(self), poison_reads);
+                               Group& group) const {
+  run_read_share(context, split->commands_of(self), group);
   const std::string own = std::exchange(context.reply.out(), {});
   PartReplies replies{{self, own}};
   for (const auto& [shard, part] : attempt.parts) replies.emplace(shard, part.answer->data);

@@ -64,8 +64,7 @@ struct CrossShardPlan {
   // Returns how long a committed request waits for the other shards.
   [[nodiscard]] std::uint64_t delivery_patience_us(const Attempts::Attempt& attempt, const Settings& settings) const;
   // Runs this shard's share of a split read, and writes the reply that it makes with those in the attempt's answers.
-  void join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,
-                 PoisonReads& poison_reads) const;
+  void join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context, Group& group) const;
 };
 
 // Returns what a request of a proxied client needs of the shards.

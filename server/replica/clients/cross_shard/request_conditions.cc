@@ -8,6 +8,7 @@
 #include "base/planted.h"
 #include "resp/number.h"
 #include "server/commands/memory/memory_demand.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/script_shares.h"
@@ -66,7 +67,8 @@ RequestConditions::RequestConditions(const Session& session, const Command& comm
     shares_.try_emplace(shard);
     if (!plan.split) continue;
     add_queued(plan.split->commands_of(shard), session.db, shard, state);
-    may_lack_memory_ = may_grow_ && state.memory_budget().limit().bytes != 0 && state.has(Feature::kAtomicScripts);
+    may_lack_memory_ =
+        (may_grow_ || returns_values_) && state.memory_budget().active() && state.has(Feature::kAtomicScripts);
     if ((share.slots.empty() && !may_lack_memory_) || shard == state.store()->shards().self) continue;
     PartWork work{.db = session.db, .commands = std::string(plan.split->commands_of(shard))};
     work.extension.given = true;
@@ -127,6 +129,7 @@ void RequestConditions::add_command(const Command& command, Arguments arguments,
       shares_[shard].conditions.functions.emplace_back(arguments[1]);
     }
   }
+  returns_values_ = returns_values_ || (is_transaction_ && commands::may_return_values(command, arguments));
   if (!writes) return;
 
   std::set<ShardId> shards{shard};

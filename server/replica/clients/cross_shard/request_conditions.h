@@ -52,6 +52,7 @@ class RequestConditions {
   ShardId id_shard_ = store::kNoShard;
   bool is_transaction_ = false;
   bool has_script_ = false;
+  bool returns_values_ = false;   // a reply in the transaction may be too large
   bool may_lack_memory_ = false;  // a command of a split part may get -OOM, so the parts are rehearsed
   bool may_grow_ = false;         // by an amount that is not known in advance, and that maxmemory limits
   std::map<ShardId, Share> shares_;

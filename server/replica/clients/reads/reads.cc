@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/lookahead.h"
@@ -47,7 +48,7 @@ bool needs_stored_id(const commands::Command& command, const Once& once, std::st
 Reads::Reads(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
              Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
              Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes, ShardGate& gate,
-             Searches& searches, std::function<void(Session&)> drain)
+             Searches& searches, ClientBudget& budget, std::function<void(Session&)> drain)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -72,6 +73,7 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
       writes_(writes),
       gate_(gate),
       searches_(searches),
+      budget_(budget),
       drain_(std::move(drain)) {}
 
 [[gnu::noinline]] void Reads::add(Session& session, const commands::Command& command, Arguments arguments, bool tries,
@@ -149,6 +151,7 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
   std::vector<std::string_view>& arguments = nested_arguments();
   const std::uint64_t outer = std::exchange(running_.session, session.id());
   const std::size_t output_max = session.output().size() + kRunReplyBytesMax;
+  const std::uint64_t memory = context.memory_left;
   std::uint64_t begin_ns = host_.measure_ns();
   const Pushes::Running running(pushes_);
   const commands::Command* untimed_command = nullptr;
@@ -168,12 +171,13 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
     context.arguments = arguments;
     context.db = head.db;
     store.begin_read(context.clock_ms, session.options.import_source);
-    call_handler(session, head, context);
+    context.memory_left = memory;
+    const bool has_run = call_handler(session, head, context);
     const bool needs_clock = store.end_read() && by_leader_clock;
-    waits = needs_clock || (first.round > group_.reads().passed_by_quorum() && !still_leads(head));
+    waits = !has_run || needs_clock || (first.round > group_.reads().passed_by_quorum() && !still_leads(head));
     if (waits) {
       session.output().resize(begin);
-      wait_again(session, head, needs_clock);
+      if (has_run) wait_again(session, head, needs_clock);
       break;
     }
     host_.read_ran(session, head.number, {state_.applied().value, state_.applied_commands(), context.clock_ms});
@@ -308,6 +312,7 @@ commands::Context Reads::begin_execution(Session& session, const Pending& head, 
   commands::Context context = state_.context(session.writer(), random);
   context.clock_ms = head.settled ? state_.store()->clock_ms() : group_.clock_ms();
   context.may_block = false;
+  context.memory_left = budget_.read_bytes();
   context.sees_all_shards = session.proxy.sharded;
   context.user = session.login.user_id;
   running_.caching = head.caching;
@@ -315,7 +320,8 @@ commands::Context Reads::begin_execution(Session& session, const Pending& head, 
   return context;
 }
 
-[[gnu::always_inline]] inline void Reads::call_handler(Session& session, const Pending& head,
+// Returns false if the read has written no reply, and waits for memory.
+[[gnu::always_inline]] inline bool Reads::call_handler(Session& session, const Pending& head,
                                                        commands::Context& context) {
   const auto start = session.writer().defer();
   try {
@@ -327,14 +333,35 @@ commands::Context Reads::begin_execution(Session& session, const Pending& head, 
       session.writer().error(PoisonReads::kError);
     } else if (head.command->id == commands::CommandId::kExec) {
       state_.run_transaction(context);
-      if (!state_.scripts().wants_log()) session.db = context.db;
+      if (!state_.scripts().wants_log() && !session.writer().omits()) session.db = context.db;
     } else if (!session.login.restricted || !refuse_if_denied(session, head, arguments)) {
       commands::execute(context);
     }
+  } catch (const commands::MemoryShortage& shortage) {
+    return lack_memory(session, start, budget_.read_bytes() + shortage.missing_bytes);
   } catch (const std::exception& error) {  // a read has changed nothing except this reply
     session.writer().rollback(start);
     session.writer().error(std::string("ERR ") + error.what());
   }
+  return !session.writer().omits() || state_.scripts().wants_log() || lack_memory(session, start, 0);
+}
+
+// Discards the reply since `start`. Returns true after an error reply, and false if the read is going to run again.
+[[gnu::noinline]] bool Reads::lack_memory(Session& session, resp::Writer::Deferred start, std::uint64_t working_bytes) {
+  const std::uint64_t size = session.writer().size();
+  session.writer().rollback(start);
+  const std::uint64_t bytes = std::max(working_bytes, size - session.writer().size());
+  if (budget_.retry_read(session, bytes) == Group::Admission::kWait) return false;
+  session.writer().error(commands::kOverFreeMemory);
+  return true;
+}
+
+// A node without its keys has not applied the snapshot's index, so a new barrier holds the read until it has.
+bool Reads::must_wait(Session& session, Pending& head) {
+  if (!group_.lacks_keys()) return session.held(Hold::kBudget);
+  head.batch = 0;
+  wait_again(session, head, false);
+  return true;
 }
 
 // Gives a read whose reply was discarded another barrier.
@@ -369,9 +396,10 @@ bool Reads::execute(Session& session, Pending& head, Arguments arguments, const 
   const std::uint64_t begin_ns = running_.queued_began_ns = host_.measure_ns();
   output_.inner_runs().begin_read();
   Monitors::Held lines(monitors_);
+  bool has_run = false;
   {
     const store::Store::KnownKey known(*state_.store(), arguments.size() > 1 ? arguments[1] : "", head.key_hashes);
-    call_handler(session, head, context);
+    has_run = call_handler(session, head, context);
   }
   lines.end();
   if (session.tracking != nullptr && head.command->id != commands::CommandId::kExec) {
@@ -381,7 +409,8 @@ bool Reads::execute(Session& session, Pending& head, Arguments arguments, const 
   const bool stores_id =
       head.tries && needs_stored_id(*head.command, once, session.output_from(begin)) && writes_.accepts_script(session);
   const bool again = state_.scripts().wants_log() || stores_id || needs_clock || !still_leads(head);
-  output_.inner_runs().end_read(session, !again, now_.wall_ms);
+  output_.inner_runs().end_read(session, has_run && !again, now_.wall_ms);
+  if (!has_run) return false;
   if (state_.scripts().take_wants_log() || stores_id) {
     session.writer().rollback(start);
     return writes_.promote_script(session, head, arguments, once);

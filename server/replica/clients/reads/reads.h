@@ -10,6 +10,7 @@
 
 #include "server/commands/waiters.h"
 #include "server/replica/clients/blocking/read_waits.h"
+#include "server/replica/clients/client_budget.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/cross_shard/shard_gate.h"
@@ -39,7 +40,7 @@ class Reads {
   Reads(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
         Events& events, ProxiedClients& proxied, ReadWaits& read_waits, Migrations& migrations, Closer& closer,
         Redirects& redirects, WatchedKeys& watched_keys, Idempotency& idempotency, Writes& writes, ShardGate& gate,
-        Searches& searches, std::function<void(Session&)> drain);
+        Searches& searches, ClientBudget& budget, std::function<void(Session&)> drain);
 
   // Makes the read the session's newest pending request. `tries` is true for a script that may turn out to write.
   // With `awaits_entry` the read's barrier is the open batch, which requires that no other request is pending.
@@ -56,12 +57,15 @@ class Reads {
   [[nodiscard]] bool run(Session& session);
   // Prefetches the keys of the pending reads of the first few sessions. Returns the number of sessions covered.
   std::size_t prefetch(std::span<const SessionId> sessions);
+  // Returns true if the read cannot run although it has passed its barrier.
+  [[nodiscard]] bool must_wait(Session& session, Pending& head);
 
  private:
   void place(Session& session, Pending& read);
   [[nodiscard]] std::vector<std::string_view>& nested_arguments();
   [[nodiscard]] commands::Context begin_execution(Session& session, const Pending& head, Random& random);
-  void call_handler(Session& session, const Pending& head, commands::Context& context);
+  [[nodiscard]] bool lack_memory(Session& session, resp::Writer::Deferred start, std::uint64_t working_bytes);
+  [[nodiscard]] bool call_handler(Session& session, const Pending& head, commands::Context& context);
   void wait_again(Session& session, Pending& head, bool needs_clock);
   void count_keyspace_lookups();
   bool repeat_barrier(Session& session, Pending& head);
@@ -96,6 +100,7 @@ class Reads {
   Writes& writes_;
   ShardGate& gate_;
   Searches& searches_;
+  ClientBudget& budget_;
   std::function<void(Session&)> drain_;
 
   std::vector<std::string_view> lookahead_arguments_;

@@ -1,7 +1,5 @@
 #include "server/replica/clients/reads/reply_order.h"
 
-#include <fmt/core.h>
-
 #include <array>
 #include <cstddef>
 #include <optional>
@@ -51,6 +49,7 @@ void ReplyOrder::drain(Session& session) {
           head.batch != 0 ? head.batch <= group_.resolved_batch() : head.round <= group_.reads().passed();
       if (head.cancelled && read_awaits_write(session)) return;
       if (head.blocked || (!head.cancelled && (!passed || backpressure_.hold_slow_reader(session)))) return;
+      if (!head.cancelled && reads_.must_wait(session, head)) return;
       if (!head.prefetched && !head.cancelled && session.pending.size() > 1) {
         reads_.prefetch(std::array{session.id()});
       }
@@ -135,15 +134,6 @@ void ReplyOrder::answer_before_write(Session& session) {
 
 bool ReplyOrder::read_awaits_write(const Session& session) {
   return session.proxy.active && session.writes.pending > 0 && session.pending.front().kind == Pending::Kind::kRead;
-}
-
-void ReplyOrder::close_if_out_of_memory(Session& session) {
-  if (session.pending.size() < 2 || session.pending.back().silent || !backpressure_.lacks_memory_for(session)) return;
-  host_.log(LogLevel::kWarning,
-            fmt::format("Closing client id={} addr={}: this node lacks memory for its replies, since {}", session.id(),
-                        session.address().peer, group_.machine_memory().describe_shortage()));
-  for (std::size_t i = 1; i < session.pending.size(); ++i) session.pending[i].silent = true;
-  closer_.kill(session);
 }
 
 }  // namespace redraft::replica

@@ -49,9 +49,6 @@ class ReplyOrder {
   // the same pipeline. If that write commits, the read has to run on this node just before it, because on the next
   // leader the read would see the write.
   [[nodiscard]] static bool read_awaits_write(const Session& session);
-  // Call it after a write's large reply. The writes in the log cannot wait for a client that does not read, and a
-  // failed allocation at apply would end the process.
-  void close_if_out_of_memory(Session& session);
 
  private:
   Host& host_;

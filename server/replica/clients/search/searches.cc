@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/out_of_memory.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/replica/shards/services/remote_scans.h"
 
@@ -26,6 +27,7 @@ Searches::Searches(const ClientServices& services)
       self_(services.self) {}
 
 bool Searches::run(Session& session, Pending& head, Arguments arguments) {
+  const resp::Writer::Deferred start = session.writer().defer();
   const std::size_t begin = session.output().size();
   std::uint64_t begin_ns = host_.measure_ns();
   std::uint64_t earlier_ns = 0;
@@ -43,8 +45,12 @@ bool Searches::run(Session& session, Pending& head, Arguments arguments) {
     }
     poison_reads.completed(read.id);
   } catch (const std::exception& error) {
-    session.output().resize(begin);
+    session.writer().rollback(start);
     session.writer().error(std::string("ERR ") + error.what());
+  }
+  if (session.writer().omits()) {
+    session.writer().rollback(start);
+    session.writer().error(commands::kOverFreeMemory);
   }
   begin_ns -= std::min(begin_ns, earlier_ns);
   output_.executed(session, *head.command, arguments, begin_ns, session.output_from(begin));

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "resp/number.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/replica/clients/blocking/unblocking.h"
 #include "server/replica/clients/reads/prefetching.h"
 
@@ -65,7 +66,9 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
       blocked_(blocked),
       idempotency_(idempotency),
       reply_order_(reply_order),
-      proxy_sessions_(proxy_sessions) {}
+      proxy_sessions_(proxy_sessions) {
+  serving_.discard.set_gate(commands::is_storable_size);
+}
 
 void AppliedReplies::batch_begins(const Batch& batch) {
   serving_.writers = batch.writers;
@@ -101,9 +104,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
     running_.session = 0;
     const Command* const shown = monitors_.any() ? commands::find_command(command.header.id) : nullptr;
     if (shown != nullptr) output_.show(nullptr, command.node, command.header.db, *shown, command.arguments);
-    serving_.unread.clear();
     serving_.discard.set_protocol(resp::Writer::Protocol::kResp2);
-    if (serving_.unread.capacity() > kUnreadKept) serving_.unread.shrink_to_fit();
     return serving_.discard;
   }
   running_.session = serving_.session->id();
@@ -142,6 +143,8 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (ran.id) idempotency_.applied(*ran.id);
   if (ran.is_read) count_keyspace_lookups();
   if (serving_.session == nullptr) {
+    serving_.discard.rollback(serving_.empty);
+    if (serving_.unread.capacity() > kUnreadKept) serving_.unread.shrink_to_fit();
     blocked_.finish_served();
     // A disconnected client must not stay blocked. It is unblocked through a log entry, so that every node does the
     // same.
@@ -168,9 +171,6 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
     output_.commit_replied(session, serving_.begin);
   }
   output_.end_reply(session, head.silent, serving_.begin);
-  if (session.traffic.recent_reply() > Session::kUnsentMin) [[unlikely]] {
-    reply_order_.close_if_out_of_memory(session);
-  }
   pushes_.end_command();
   // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.
   const std::uint64_t token = ran.earlier_index != 0 ? ran.earlier_index : state_.token();

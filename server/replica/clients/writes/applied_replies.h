@@ -55,6 +55,7 @@ class AppliedReplies {
     std::vector<std::string_view> words;  // the arguments that the client sent, if others were logged
     std::string unread;                   // buffer for replies that no client reads
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
+    resp::Writer::Deferred empty = discard.defer();
   };
 
   void record_execution(Session& session, const commands::Command& sent_as, const Applied& command, const Ran& ran);

@@ -5,7 +5,9 @@
 #include <deque>
 #include <span>
 #include <string_view>
+#include <vector>
 
+#include "server/replica/clients/client_budget.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/refusals.h"
 #include "server/replica/clients/writes/proposer.h"
@@ -13,14 +15,14 @@
 
 namespace redraft::replica {
 
-// Decides whether a write fits under maxmemory. A write that does not fit together with the writes in flight is held
-// (Hold::kMemory) until those writes are applied and eviction has caught up. Held writes are then proposed in order of
-// arrival, or refused if they still do not fit.
+// Decides whether a write fits under maxmemory and the DataLimit. A write that does not fit together with the writes in
+// flight is held (Hold::kMemory) until those writes are applied and eviction has caught up. Held writes are then
+// proposed in order of arrival, or refused if they still do not fit.
 class MemoryAdmission {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer);
+  MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer, ClientBudget& budget);
 
   // Returns true if the command must be refused with -OOM because nothing more can be evicted.
   [[nodiscard]] bool out_of_memory(const Session& session, const commands::Command& command);
@@ -31,6 +33,12 @@ class MemoryAdmission {
   // sends the error reply if it is refused.
   [[nodiscard]] Group::Admission admit(Session& session, const commands::Command& command, Arguments arguments,
                                        const commands::MemoryDemand& demand);
+  // Like `admit`, for the memory that a write of `size` bytes and its reply take only for a while. It is reserved if
+  // the write may be proposed.
+  [[nodiscard]] Group::Admission admit_transient(Session& session, const commands::Command& command,
+                                                 Arguments arguments, std::size_t size);
+  [[nodiscard]] std::uint64_t estimate(const Session& session, const commands::Command& command,
+                                       Arguments arguments) const;
   [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }
 
   // Calls `process` for the sessions that wait for memory, oldest first. A session stays at the front of the queue
@@ -61,8 +69,10 @@ class MemoryAdmission {
   Sessions& sessions_;
   Refusals& refusals_;
   Proposer& proposer_;
+  ClientBudget& budget_;
 
   std::deque<SessionId> waiting_;
+  std::vector<std::string_view> read_arguments_;
 };
 
 }  // namespace redraft::replica

@@ -114,11 +114,15 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
     return redirects_.redirect_or_hold(session, command, arguments);
   }
   transaction.demand.add(commands::memory_demand(command, arguments));
-  if (group_.limits_memory()) {
+  if (command.where == commands::Where::kLeader)
+    transaction.reply_bytes += memory_.estimate(session, command, arguments);
+  if (group_.limits_memory() || transaction.commands.size() > kPayloadMax) {
     const std::size_t queued_bytes = transaction.commands.size() + encoded_size({}, arguments);
     const std::string_view error = memory_.size_error(transaction.demand, queued_bytes, true);
     if (!error.empty()) return refusals_.refuse(session, &command, error);
   }
+  if (transaction.aborted && transaction.commands.size() > kPayloadMax)
+    std::string().swap(transaction.commands);  // none of them will run
   CommandId id = command.id;
   std::vector<std::string_view> replaced;
   const bool script = commands::is_script_call(command) && state_.store() != nullptr;
@@ -158,7 +162,8 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
     transaction.scripts = transaction.scripts || path != commands::ScriptPath::kRead;
     transaction.writes = transaction.writes || path == commands::ScriptPath::kLog;
   }
-  transaction.needs_memory = transaction.needs_memory || command.is(commands::kDenyOom);
+  const bool stages_key = command.id == CommandId::kClusterReplicated && arguments.size() == 6;
+  transaction.needs_memory = transaction.needs_memory || command.is(commands::kDenyOom) || stages_key;
   transaction.changes_data = transaction.changes_data || command.is(commands::kWrite);
   const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
                                 (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;

@@ -48,6 +48,7 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
         commands::watch_key(*state_.store(), session.db, key, clock_ms, state_.applied().value);
     if (!databases_[session.db][std::string(key)].watchers.insert(session.id()).second) continue;
     describe(session, session.watched.emplace_back(Watched{std::string(key), seen}), description);
+    session.budget.watched_bytes += 2 * key.size();
     proxied_.key_watched(session);
   }
   proxied_.describe_watches(session, description.take());
@@ -121,6 +122,7 @@ void WatchedKeys::unwatch(Session& session) {
     if (databases_[watched.seen.db].empty()) databases_.erase(watched.seen.db);
   }
   session.watched.clear();
+  session.budget.watched_bytes = 0;
   session.unobserved_change = Change::kNo;
   watchers_.erase(session.id());
   observe_store();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/varint.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
 #include "server/commands/streams.h"
 #include "server/replica/clients/writes/request_encoding.h"
@@ -51,6 +52,12 @@ void note_sees_all_shards(const Group& group, const Command& command, CommandHea
   if (may_run_script && group.supports(Feature::kScriptsSeeAllShards)) header.details[0] = kSeesAllShards;
 }
 
+void note_protocol(const Group& group, const Session& session, CommandHeader& header) {
+  if (header.id == CommandId::kTransaction && session.writer().resp3() && group.supports(Feature::kMachineBudget)) {
+    header.details[0] |= kRepliesInResp3;
+  }
+}
+
 }  // namespace
 
 Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects,
@@ -70,15 +77,37 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       memory_(memory),
       proxy_sessions_(proxy_sessions) {}
 
-// Returns what `propose` returns, unless the RESTORE may be logged.
-[[gnu::noinline]] std::optional<bool> Writes::check_import(Session& session, const Command& command, std::size_t size) {
-  MachineMemory& memory = group_.machine_memory();
-  if (!session.pending.empty() && !memory.admits_compressed(group_.unapplied_bytes() + size)) {
+// Returns what `propose` returns, unless the write may be logged. Then it updates the memory budget, and sets `demand`.
+[[gnu::noinline]] std::optional<bool> Writes::check_memory(Session& session, const Command& command,
+                                                           Arguments arguments, std::size_t size, bool is_commit,
+                                                           commands::MemoryDemand& demand) {
+  constexpr std::uint64_t kCompressionRatioMax = 128;  // of LZF
+  if (command.id == CommandId::kRestore && !session.pending.empty() &&
+      group_.exceeds_data_limit((group_.unapplied_bytes() + size) * kCompressionRatioMax)) {
     session.hold(Hold::kOrder);
     return false;
   }
-  if (memory.admits(size)) return std::nullopt;
-  return refusals_.refuse(session, &command, "OOM the leader lacks memory: " + memory.describe_shortage());
+  if (state_.replaying() && !group_.has_replayed_log() && group_.machine_memory().known()) {
+    backpressure_.hold_for_log(session);  // the size of the data is not known yet
+    return false;
+  }
+  const bool is_transaction = command.id == CommandId::kExec;
+  const bool is_open_ended =
+      is_transaction ? session.transaction.demand.open_ended != 0 : commands::is_open_ended(command);
+  Group::Admission admission = Group::Admission::kPropose;
+  if (group_.limits_memory() || is_open_ended || !Pipeline::fits(size)) {
+    demand = is_transaction ? session.transaction.demand : commands::memory_demand(command, arguments);
+    admission = memory_.admit(session, command, arguments, demand);
+  }
+  if (admission == Group::Admission::kPropose) admission = memory_.admit_transient(session, command, arguments, size);
+  if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
+  if (demand.open_ended == 0) {
+    group_.grant_machine_memory();
+  } else {
+    if (!is_commit && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
+    group_.grant_memory(demand.bytes);
+  }
+  return std::nullopt;
 }
 
 bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
@@ -104,24 +133,19 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   header.db = session.db;
   header.user = session.login.user_id;
   if (session.proxy.sharded) note_sees_all_shards(group_, command, header);
+  note_protocol(group_, session, header);
   if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
   std::size_t size = encoded_size(header, arguments);
   if (!group_.room_for(std::min(size, kPayloadMax))) {
     backpressure_.hold_for_log(session);
     return false;
   }
-  if (id == CommandId::kRestore) {
-    if (const std::optional<bool> consumed = check_import(session, command, size)) return *consumed;
-  }
   commands::MemoryDemand demand;
-  if (group_.limits_memory()) {
-    demand = id == CommandId::kTransaction ? session.transaction.demand : commands::memory_demand(command, arguments);
-    const Group::Admission admission = memory_.admit(session, command, arguments, demand);
-    if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
-    if (demand.open_ended != 0) {
-      if (commit.empty() && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
-      group_.grant_memory(demand.bytes);
-    }
+  if (group_.limits_memory() || id == CommandId::kTransaction || commands::is_open_ended(command) ||
+      !Pipeline::fits(size) || session.pending.size() != session.writes.pending ||
+      commands::may_return_values(command, arguments)) {
+    if (const std::optional<bool> consumed = check_memory(session, command, arguments, size, !commit.empty(), demand))
+      return *consumed;
   }
   if (id == CommandId::kTransaction ? session.transaction.calls_script : commands::is_script_call(id)) {
     group_.log_script_inputs();
@@ -212,6 +236,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   header.db = head.db;
   header.user = session.login.user_id;
   if (session.proxy.sharded) note_sees_all_shards(group_, *head.command, header);
+  note_protocol(group_, session, header);
   std::vector<std::string_view> with_id;
   if (!once.id.empty()) {
     with_id.assign(logged.begin(), logged.end());
@@ -231,7 +256,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   group_.grant_memory(0);
   group_.log_script_inputs();
   head.batch = proposer_.log(header, logged, &session);
-  if (group_.limits_memory()) group_.reserve_memory(head.batch, {.open_ended_bytes = head.size, .open_ended = 1});
+  group_.reserve_memory(head.batch, {.open_ended_bytes = head.size, .open_ended = 1});
   ++session.writes.pending;
   return false;
 }

@@ -39,7 +39,8 @@ class Writes {
   [[nodiscard]] std::string_view error_for_parts() const;
 
  private:
-  std::optional<bool> check_import(Session& session, const commands::Command& command, std::size_t size);
+  std::optional<bool> check_memory(Session& session, const commands::Command& command, Arguments arguments,
+                                   std::size_t size, bool is_commit, commands::MemoryDemand& demand);
 
   Host& host_;
   Group& group_;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/shards/key_transfer.h"
 #include "server/commands/watch.h"
 #include "server/replica/group/group.h"
@@ -21,7 +22,7 @@ std::string answer_reads(Group& group, std::uint32_t db, const FetchRequest& req
   context.clock_ms = store.clock_ms();
   context.may_block = false;
   store.begin_read(context.clock_ms);
-  run_read_share(context, request.commands, group.poison().reads());
+  run_read_share(context, request.commands, group);
   static_cast<void>(store.end_read());
   return replies;
 }
@@ -99,7 +100,8 @@ void run_guarded_read(commands::Context& context, PoisonReads& poison_reads) {
   read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
 }
 
-void run_read_share(commands::Context& context, std::string_view share, PoisonReads& poison_reads) {
+void run_read_share(commands::Context& context, std::string_view share, Group& group) {
+  const std::uint64_t bytes_max = group.machine_memory().free_with_quarters(1) / 4;  // the reply is copied on its way
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
   CommandReader reader(share);
@@ -109,15 +111,17 @@ void run_read_share(commands::Context& context, std::string_view share, PoisonRe
     steps.step();
     context.command = commands::find_command(header.id);
     context.arguments = arguments;
-    const std::size_t begin = context.reply.out().size();
+    const resp::Writer::Deferred start = context.reply.defer();
     try {
-      run_guarded_read(context, poison_reads);
+      commands::run_within(context, excess(bytes_max, context.reply.size()),
+                           [&](commands::Context& read) { run_guarded_read(read, group.poison().reads()); });
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
-      context.reply.out().resize(begin);
+      context.reply.rollback(start);
       context.reply.error(std::string("ERR ") + error.what());
     }
   }
   context.arguments = {};
+  group.machine_memory().note_growth(4 * context.reply.size());
   context.reply.end_array(whole, count);
 }
 

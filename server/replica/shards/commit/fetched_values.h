@@ -34,7 +34,7 @@ struct FetchRequest {
 // Runs the context's command, which only reads, unless it is known to crash nodes.
 void run_guarded_read(commands::Context& context, PoisonReads& poison_reads);
 // Runs a shard's share of a split read, and writes an array of the replies. Call it after Store::begin_read.
-void run_read_share(commands::Context& context, std::string_view share, PoisonReads& poison_reads);
+void run_read_share(commands::Context& context, std::string_view share, Group& group);
 
 // Returns the memory of a key with its value, or 0 if it does not exist.
 [[nodiscard]] std::uint64_t memory_of_key(const store::Store& store, std::uint32_t db, std::string_view name);

@@ -13,6 +13,9 @@ namespace redraft::replica {
 
 namespace {
 
+// A request is copied on its way through the log, and its keys take more memory than their serialized form.
+constexpr std::uint64_t kMemoryPerImportedByte = 4;
+
 LockChecks::Verdict refusal_with(std::string_view error) {
   return {StepOutcome::kUnacceptable, '-' + std::string(error) + "\r\n"};
 }
@@ -26,6 +29,7 @@ bool awaits_stored_reply(const LockConditions& conditions, const store::ShardSta
 }  // namespace
 
 LockChecks::Verdict LockChecks::admit(const ShardStep& request) {
+  if (group_.takes_writes() && group_.has_replayed_log()) group_.grant_machine_memory();
   if (request.needs_memory && lacks_memory(0)) return {StepOutcome::kOutOfMemory};
   const auto adds_to_full_index = [&](const std::string& key) { return index_memory_->refuses_key(request.db, key); };
   if (request.needs_memory && index_memory_ != nullptr && std::ranges::any_of(request.keys, adds_to_full_index)) {
@@ -45,7 +49,9 @@ LockChecks::Verdict LockChecks::admit(const ShardStep& request) {
   if (conditions->writes && group_.pause_holds_expiry() && request.id.shard != channel_.shards().self) {
     return {StepOutcome::kBusy};
   }
-  return conditions->bytes != 0 && group_.limits_memory() ? admit_bytes(request, *conditions) : Verdict();
+  return conditions->bytes != 0 && (group_.limits_memory() || conditions->bytes > kPayloadMax)
+             ? admit_bytes(request, *conditions)
+             : Verdict();
 }
 
 LockChecks::Verdict LockChecks::admit_bytes(const ShardStep& request, const LockConditions& conditions) {
@@ -58,7 +64,9 @@ LockChecks::Verdict LockChecks::admit_bytes(const ShardStep& request, const Lock
     const Group::Admission admission =
         group_.admit(conditions.required_bytes - std::min(conditions.required_bytes, freed), reserved);
     if (admission == Group::Admission::kWait) return {StepOutcome::kBusy};
-    if (admission == Group::Admission::kRefuse) return refusal_with(commands::kOverBudget);
+    if (admission == Group::Admission::kRefuse)
+      return refusal_with(group_.exceeds_data_limit(conditions.required_bytes) ? commands::kOverDataMax
+                                                                               : commands::kOverBudget);
   }
   reserved_[request.id] = conditions.bytes;
   return {};
@@ -70,10 +78,12 @@ LockChecks::Verdict LockChecks::admit_import(const ShardStep& request) {
             "slots from this shard have crashed the target's nodes within the last hour: see their logs, and run "
             "CLUSTER POISON ALLOW there"};
   }
-  if (!request.data.empty() && lacks_memory(request.data.size())) return {StepOutcome::kOutOfMemory};
-  if (!request.data.empty() && !group_.machine_memory().admits(request.data.size())) {
+  if (request.data.empty()) return {};
+  const bool is_full = lacks_memory(request.data.size());
+  if (group_.exceeds_data_limit(request.data.size() * kMemoryPerImportedByte)) {
     return {StepOutcome::kUnacceptable, "the target lacks memory: " + group_.machine_memory().describe_shortage()};
   }
+  if (is_full) return {StepOutcome::kOutOfMemory};
   return {};
 }
 
@@ -124,9 +134,12 @@ void LockChecks::complete(const ShardStep& request, ShardStep& grant) {
   grant.consent.free_bytes = Consent::kUnlimited;
   if (!group_.limits_memory() || planted::is(planted::Bug::kConsentUnchecked)) return;
   const commands::MemoryLimit& limit = group_.memory_limit();
+  if (group_.machine_memory().known())
+    grant.consent.free_bytes = group_.data_limit().headroom() + group_.data_limit().margin();
+  if (limit.bytes == 0) return;
   const bool evicts = store.setting("maxmemory-policy").value_or("").starts_with("allkeys-");
   const std::uint64_t kept = (evicts ? 0 : store.used_memory()) + reserved_bytes(request.id);
-  grant.consent.free_bytes = limit.with_margin() - std::min(kept, limit.with_margin());
+  grant.consent.free_bytes = std::min(grant.consent.free_bytes, excess(limit.with_margin(), kept));
 }
 
 }  // namespace redraft::replica

@@ -284,10 +284,9 @@ std::string reply_or_defer(commands::Context& context, const CommitPlan& plan, c
                            std::string_view replies, Ran& ran) {
   const PartReplies own{{plan.id.shard, replies}};
   if (layout.needs_others(plan.id.shard)) return defer_reply(plan, replies, ran);
-  const std::size_t begin = context.reply.out().size();
+  const resp::Writer::Deferred start = context.reply.defer();
   if (!layout.join(own, 0, context.reply, context.level)) context.reply.error(kUndeliveredError);
-  std::string_view reply = std::string_view(context.reply.out()).substr(begin);
-  if (reply.size() > store::IdempotencyTable::kReplyMax) reply = {};
+  const std::string_view reply = context.reply.text_since(start, store::IdempotencyTable::kReplyMax).value_or("");
   return ran.id ? store::encode(UnjoinedReply{*ran.id, plan.resp3, {}, reply}) : std::string();
 }
 

@@ -219,7 +219,7 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
   const bool is_transaction = plan.command == commands::CommandId::kTransaction;
   if (plan.extension.undoable && is_transaction && refuse_irreversible(context, inner.arguments[2])) return false;
   if (plan.extension.undoable) borrowed.keep_undo_log(inner);
-  const std::size_t reply_begin = context.reply.out().size();
+  const resp::Writer::Deferred start = context.reply.defer();
   defers_waiters_ = plan.extension.given;
   const bool is_entered = defers_waiters_ && command != nullptr && borrowed.enter_command(inner);
   state_.run_unchecked(inner, plan.command, ran);
@@ -229,7 +229,7 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
   if (const std::string why = reason_to_undo(inner, plan, borrowed); !why.empty()) {
     borrowed.undo();
     ran.selected.reset();
-    context.reply.out().resize(reply_begin);
+    context.reply.rollback(start);
     context.reply.error(why);
     return false;
   }
@@ -240,8 +240,7 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
     if (shard == plan.id.shard) continue;
     PartWork work = borrowed.changes_to(part.keys, extension_for(shard, plan, context.clock_ms));
     if (shard == plan.extension.id_shard && ran.id) {
-      std::string_view reply = std::string_view(context.reply.out()).substr(reply_begin);
-      if (reply.size() > store::IdempotencyTable::kReplyMax) reply = {};
+      const std::string_view reply = context.reply.text_since(start, store::IdempotencyTable::kReplyMax).value_or("");
       work.extension.once = store::encode(UnjoinedReply{*ran.id, plan.resp3, {}, reply});
     }
     decision.parts[shard] = {part.lock_index, store::encode(work)};

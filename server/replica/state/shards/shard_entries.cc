@@ -193,7 +193,7 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
     if (rehearsed_inputs) inactive.replay_inputs(rehearsed_inputs.mapped());
     // A rehearsed part has fitted into the budget then, and must not fail because other writes have used that since.
     const bool was_rehearsed = context.has(Feature::kAtomicScripts) && released.clock_ms != 0;
-    const auto credit = static_cast<std::int64_t>(was_rehearsed ? 2 * context.budget->limit().bytes : 0);
+    const std::int64_t credit = was_rehearsed && context.budget->active() ? std::int64_t{1} << 56 : 0;
     context.budget->charge(-credit);
     result = run_part(context, inactive, *work, released);
     context.budget->charge(credit);

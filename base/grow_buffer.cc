@@ -1,0 +1,29 @@
+#include "base/grow_buffer.h"
+
+#include <sys/mman.h>
+
+#include <algorithm>
+#include <cstdint>
+
+namespace redraft {
+
+void grow_buffer(std::string& buffer, std::size_t size, const std::function<void()>& yield) {
+  constexpr std::size_t kPiece = std::size_t{256} << 10;  // a multiple of every page size
+  // The allocator reuses smaller buffers, and page faults would cost more than a second copy does.
+  constexpr std::size_t kReleasedFrom = std::size_t{8} << 20;
+  if (size <= buffer.capacity()) return;
+  std::string larger;
+  larger.reserve(std::max(size, 2 * buffer.size()));
+  for (std::size_t yielded_at = 0; larger.size() < buffer.size();) {
+    char* const from = buffer.data() + larger.size();
+    const std::size_t to_boundary = kPiece - reinterpret_cast<std::uintptr_t>(from) % kPiece;
+    const std::size_t count = std::min(to_boundary, buffer.size() - larger.size());
+    larger.append(from, count);
+    if (count == kPiece && buffer.size() >= kReleasedFrom) madvise(from, kPiece, MADV_DONTNEED);
+    // The number of yields does not depend on the buffer's address, so that a simulation can be repeated.
+    for (; yield && yielded_at + kPiece <= larger.size(); yielded_at += kPiece) yield();
+  }
+  buffer.swap(larger);
+}
+
+}  // namespace redraft

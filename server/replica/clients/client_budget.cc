@@ -1,0 +1,233 @@
+#include "server/replica/clients/client_budget.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "server/replica/slice.h"
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::size_t kLargeHolderBytes = std::size_t{256} << 10;
+// A large holder has stalled if it moves less than this fraction of its memory in a second.
+constexpr std::uint64_t kProgressPerSecond = 32;
+constexpr std::uint32_t kStalledMax_s = 2;
+// How long the first waiter waits for memory that nobody frees. Stalled clients are closed before the longer time.
+constexpr std::uint64_t kShortPatience_us = 200'000;
+constexpr std::uint64_t kLongPatience_us = 5'000'000;
+constexpr std::uint64_t kEvictionInterval_us = 10'000;
+
+// Returns true if the session's memory will be freed without any action of its client.
+bool waits_for_node(const Session& session) {
+  return session.unsent() <= Session::kUnsentMin && !session.idle() && !session.waits() &&
+         session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
+}
+
+}  // namespace
+
+ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand& running, Closer& closer)
+    : host_(services.host),
+      group_(services.group),
+      machine_(services.group.machine_memory()),
+      statistics_(services.statistics),
+      now_(services.now),
+      sessions_(services.sessions),
+      running_(running),
+      closer_(closer) {}
+
+void ClientBudget::connected(Session& session) {
+  session.writer().set_gate(
+      [this, &session](std::size_t size, std::size_t more) { return may_grow_reply(session, size, more); });
+}
+
+// ---- Admission
+
+// Without its turn, a session overtakes nobody, and leaves `kept_free` bytes to the one whose turn it is.
+bool ClientBudget::passes(const Session& session, std::uint64_t bytes, std::uint64_t kept_free) {
+  if (session.budget.turn == Turn::kNone && !waiting_.empty()) return false;
+  if (session.budget.turn == Turn::kNone) bytes += kept_free;
+  if (bytes > free_bytes()) machine_.sample();
+  return bytes <= free_bytes();
+}
+
+// A read can run again. Any other reply or message cannot wait, so a refusal closes the client.
+bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std::size_t more) {
+  const bool is_running = running_.session == session.id();
+  const std::size_t capacity = session.output().capacity();
+  if (size > capacity && machine_.process().mappable_bytes != UINT64_MAX) {  // ulimit counts the whole new buffer
+    more = std::max(size, 2 * capacity);
+    if (more > kPayloadMax) machine_.sample();
+    if (more > std::max(machine_.process().mappable_bytes, free_bytes() / 8)) return false;
+  }
+  if (is_running && !group_.applying() && !session.pending.empty()) {
+    if (!passes(session, more, machine_.budget() / 2)) return false;
+  } else {
+    const std::uint64_t quarters = session.subscribed() || session.monitor ? 0 : 2;
+    if (more > machine_.free_with_quarters(quarters)) machine_.sample();
+    if (more > machine_.free_with_quarters(quarters)) return false;
+  }
+  machine_.note_growth(more);
+  return true;
+}
+
+ClientBudget::Admission ClientBudget::admit_input(Session& session, std::uint64_t held, std::uint64_t missing) {
+  if (held + missing > request_bytes_max()) return Admission::kRefuse;
+  if (passes(session, missing, machine_.budget() / 4 * 3)) return Admission::kPropose;
+  return wait(session, {.session = session.id(), .bytes = missing, .receives = true});
+}
+
+ClientBudget::Admission ClientBudget::admit_write(Session& session, std::uint64_t bytes, std::uint64_t reply_bytes) {
+  const bool has_waited = session.budget.turn != Turn::kNone && receiver_ != session.id();
+  if (passes(session, has_waited ? bytes : bytes + reply_bytes, machine_.budget() / 2)) return Admission::kPropose;
+  return wait(session, {.session = session.id(), .bytes = bytes, .reply_bytes = reply_bytes});
+}
+
+ClientBudget::Admission ClientBudget::retry_read(Session& session, std::uint64_t bytes) {
+  if (session.output().empty()) session.output().shrink_to_fit();
+  machine_.sample();
+  if (bytes > machine_.budget() || group_.applying()) return Admission::kRefuse;
+  // A read that lacks working memory knows only a lower bound of its needs, so each attempt asks for more.
+  const bool had_turn = session.budget.turn != Turn::kNone;
+  return wait(session, {.session = session.id(), .bytes = had_turn ? std::max(bytes, 2 * free_bytes()) : bytes});
+}
+
+ClientBudget::Admission ClientBudget::wait(Session& session, const Waiter& waiter) {
+  const Turn turn = std::exchange(session.budget.turn, Turn::kNone);
+  if (turn == Turn::kLastTry) return Admission::kRefuse;
+  if (session.held(Hold::kBudget)) return Admission::kWait;
+  if (waiting_.empty()) progress_us_ = now_.monotonic_us;
+  turn == Turn::kGiven ? waiting_.push_front(waiter) : waiting_.push_back(waiter);
+  session.hold(Hold::kBudget);
+  host_.pause_reading(session);
+  return Admission::kWait;
+}
+
+void ClientBudget::reserve(Session& session, std::uint64_t bytes) {
+  session.budget.turn = Turn::kNone;
+  reservations_.push_back({session.id(), session.command_number, bytes});
+  reserved_ += bytes;
+}
+
+// ---- Turns
+
+void ClientBudget::end_turns() {
+  for (; !reservations_.empty(); reservations_.pop_front()) {
+    const Reservation& oldest = reservations_.front();
+    const Session* const session = sessions_.find(oldest.session);
+    if (session != nullptr && !session->pending.empty() && session->pending.front().number <= oldest.request &&
+        !session->waits())
+      break;
+    reserved_ -= oldest.bytes;
+  }
+  Session* const receiver = receiver_ == kNoSession ? nullptr : sessions_.find(receiver_);
+  if (receiver != nullptr && receiver->budget.turn != Turn::kNone && !receiver->held(Hold::kSlowReader) &&
+      (receiver->transaction.open || receiver->command_number == received_request_)) {
+    return;
+  }
+  if (receiver != nullptr) receiver->budget.turn = Turn::kNone;
+  receiver_ = kNoSession;
+}
+
+ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
+  const std::uint64_t budget = machine_.budget();
+  const std::uint64_t wanted = waiter.bytes + waiter.reply_bytes;
+  if (!waiter.receives && wanted + budget / 2 <= free_bytes()) return Turn::kGiven;
+  if (receiver_ != kNoSession) return Turn::kNone;
+  const std::uint64_t waited_us = excess(now_.monotonic_us, progress_us_);
+  const bool is_quiet = reserved_ == 0 && host_.unsent_to_clients() <= budget / 8 && waited_us > 0;
+  if (is_quiet && waiter.bytes <= free_bytes()) return Turn::kGiven;
+  if (wanted < free_bytes() && (waiter.receives || waited_us > kShortPatience_us)) return Turn::kGiven;
+  const bool is_hopeless = is_quiet && free_bytes() >= budget / 4 * 3;
+  return waited_us > (is_hopeless ? kShortPatience_us : kLongPatience_us) ? Turn::kLastTry : Turn::kNone;
+}
+
+void ClientBudget::release(const std::function<void(Session&)>& resume) {
+  end_turns();
+  if (machine_.free_with_quarters(2) == 0) evict_largest();
+  if (waiting_.empty()) return;
+  if (receiver_ == kNoSession) machine_.sample();
+  const Slice slice(host_);
+  for (std::size_t left = waiting_.size(); left > 0 && !slice.over(); --left, end_turns()) {
+    const Waiter first = waiting_.front();
+    Session* const session = sessions_.find(first.session);
+    const Turn turn = session != nullptr ? turn_of(first) : Turn::kGiven;
+    if (turn == Turn::kNone) return;
+    waiting_.pop_front();
+    progress_us_ = now_.monotonic_us;
+    if (session == nullptr) continue;
+    if (first.receives) {
+      receiver_ = first.session;
+      received_request_ = session->command_number;
+    }
+    session->budget.turn = turn;
+    session->release(Hold::kBudget);
+    host_.resume_reading(*session);
+    resume(*session);
+    if (!first.receives) session->budget.turn = Turn::kNone;
+  }
+}
+
+// ---- Eviction
+
+void ClientBudget::tick() {
+  if (!machine_.known()) return;
+  const bool is_short =
+      machine_.free_budget() == 0 || (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
+  std::uint64_t held = 0;
+  std::vector<Session*> stalled;
+  sessions_.for_each([&](Session& session) {
+    const std::size_t memory = session.memory();
+    held += memory;
+    const std::uint64_t total = session.traffic.bytes_in() + session.bytes_out;
+    const bool moves = total - std::exchange(session.budget.moved_bytes, total) > memory / kProgressPerSecond;
+    const bool stalls =
+        (memory >= kLargeHolderBytes || session.id() == receiver_) && !moves && !waits_for_node(session);
+    session.budget.stalled_s = stalls ? session.budget.stalled_s + 1 : 0;
+    if (is_short && session.budget.stalled_s >= kStalledMax_s && !session.no_evict) stalled.push_back(&session);
+  });
+  evict_stalled(stalled);
+  const std::size_t unsent = host_.unsent_to_clients();
+  if (unsent + kPayloadMax < std::exchange(unsent_at_tick_, unsent)) progress_us_ = now_.monotonic_us;
+  // The size of some memory is not known: half-written replies, large requests, and the copies of snapshots.
+  const StateMachine& state = group_.state();
+  if (unsent > kPayloadMax || !waiting_.empty() || state.fragments().bytes() != 0 || group_.snapshots().busy()) return;
+  machine_.measure_overhead(held + reserved_ + group_.unapplied_bytes() + state.store()->session_table().reply_bytes());
+}
+
+// Closes the largest ones until the others hold too little to be the cause, and the one that keeps its turn.
+void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
+  std::ranges::stable_sort(stalled, {}, &Session::memory);
+  std::uint64_t held = 0;
+  for (Session* const session : stalled) {
+    held += session->memory();
+    if (held > machine_.budget() / 8 || session->id() == receiver_) evict(*session);
+  }
+}
+
+// The clients have used up their budget and half of the node's own memory.
+void ClientBudget::evict_largest() {
+  if (now_.monotonic_us < next_eviction_us_) return;
+  next_eviction_us_ = now_.monotonic_us + kEvictionInterval_us;
+  machine_.sample();
+  Session* largest = nullptr;
+  sessions_.for_each([&](Session& session) {
+    if (!session.evicted && session.memory() > (largest != nullptr ? largest->memory() : kLargeHolderBytes))
+      largest = &session;
+  });
+  if (largest != nullptr && machine_.free_with_quarters(2) == 0) evict(*largest);
+}
+
+// Closer tells a proxy not to send the client's requests again, but that message would wait behind unread replies.
+void ClientBudget::evict(Session& session) {
+  host_.log(LogLevel::kWarning,
+            fmt::format("Closing client id={} addr={}, which holds {} KB: this node lacks memory, since {}",
+                        session.id(), session.address().peer, session.memory() >> 10, machine_.describe_shortage()));
+  session.evicted = session.unsent() != 0;
+  if (!session.evicted) ++statistics_.evicted_clients;
+  closer_.kill(session);
+}
+
+}  // namespace redraft::replica

@@ -1,0 +1,150 @@
+"""Seeded loads with the largest requests and replies on full machines, through failovers and snapshots.
+
+REDRAFT_SEED selects the first seed, REDRAFT_SEEDS their number, and REDRAFT_MACHINE_MB the size of the machines.
+"""
+
+import contextlib
+import io
+import os
+import random
+import subprocess
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import BUILD, StandaloneProxy, fresh_seed, wait_for
+from memory.machines import KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, transaction
+from sessions.failures import raft_info
+from shards.sharded import Sharded, ask, call
+
+FIRST_SEED = fresh_seed()
+SEEDS = int(os.environ.get("REDRAFT_SEEDS", 25 if os.environ.get("REDRAFT_LONG") else 1))
+MACHINE_MB = int(os.environ.get("REDRAFT_MACHINE_MB", 256))
+ELEMENTS = MACHINE_MB  # of 32 KB in each large value
+ADDS = {
+    "string": lambda text: ("APPEND", "string", text),
+    "list": lambda text: ("RPUSH", "list", text),
+    "set": lambda text: ("SADD", "set", text),
+    "sortedset": lambda text: ("ZADD", "sortedset", 1, text),
+    "hash": lambda text: ("HSET", "hash", text[:8], text),
+    "stream": lambda text: ("XADD", "stream", "*", "field", text),
+}
+LARGEST = [
+    ("GET", "string"), ("GETEX", "string", "PERSIST"), ("MGET", *["string"] * 30, "list"), ("DUMP", "hash"),
+    ("LRANGE", "list", 0, -1), ("LPOP", "list", ELEMENTS // 4), ("SORT", "list", "ALPHA"), ("SMEMBERS", "set"),
+    ("SRANDMEMBER", "set", -40 * ELEMENTS), ("SPOP", "set", ELEMENTS // 4), ("ZUNION", 1, "sortedset"),
+    ("ZPOPMIN", "sortedset", ELEMENTS // 4), ("HGETALL", "hash"), ("HSCAN", "hash", 0, "COUNT", ELEMENTS),
+    ("XRANGE", "stream", "-", "+"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", "0"),
+    ("COPY", "hash", "{hash}copy", "REPLACE"), ("DEL", "{hash}copy"), ("SETRANGE", "string", 500 * MB, "x"),
+    ("EVAL", "redis.call('persist', KEYS[1]) return redis.call('lrange', KEYS[1], 0, -1)", 1, "list"),
+]
+
+
+def generated_commands(seed, node):
+    """Returns the generator's commands for the types in ADDS, with the large value as their first key."""
+    with node.connect() as client:
+        keys = {name: kind for kind in ADDS for name in client.ask("ACL", "CAT", kind)}
+        for name in client.ask("ACL", "CAT", "blocking"):
+            keys.pop(name, None)
+    text = io.BytesIO(subprocess.run([BUILD / "redraft-generate", "--first", str(seed), "--seeds", "1", "--resp"],
+                                     check=True, capture_output=True).stdout)
+    commands = []
+    while header := text.readline():
+        name, *rest = [text.read(int(text.readline()[1:]) + 2)[:-2] for _ in range(int(header[1:]))]
+        if name.lower() in keys and rest:
+            commands.append((name, keys[name.lower()], *rest[1:]))
+    return commands
+
+
+def run_client(rng, proxy, generated, requests):
+    """Each transaction pops a ticket. Returns how many of them surely have, and how many perhaps have."""
+    def choose():
+        if rng.random() < 0.6:
+            return rng.choice(LARGEST)
+        words = rng.choice(generated)
+        size = rng.choices([0, MACHINE_MB * 4 * KB, MACHINE_MB * 60 * KB, MACHINE_MB * 120 * KB], [30, 15, 2, 1])[0]
+        return (*words[:-1], b"a" * size) if size and len(words) > 2 else words
+    popped = doubtful = 0
+    with proxy.connect(timeout=300, protocol=rng.choice([2, 3])) as client:
+        for _ in range(requests):
+            if rng.random() < 0.6:
+                client.call(*choose())
+                continue
+            queued = [("LPOP", "tickets"), *[rng.choice(LARGEST)] * rng.choice([1, 1, 1, 3, 30])]
+            reply = pipeline(client, transaction(*rng.sample(queued, len(queued))))[-1]
+            assert b"-OOM " not in reply.raw[1:], "a transaction has run without one of its commands"
+            popped += not reply.is_error
+            doubtful += reply.raw.startswith(b"-INDOUBT")
+    return popped, doubtful
+
+
+def disturb(rng, cluster):
+    group = rng.choice(cluster.groups)
+    leader = cluster.leader(group)
+    call(rng.choice(group), "BGSAVE")
+    if rng.random() < 0.5:
+        call(rng.choice([node for node in group if node is not leader]), "CLUSTER", "FAILOVER")
+        return
+    assert_alive(group)
+    leader.kill()
+    leader.start()
+
+
+def have_equal_data(group):
+    return len({(raft_info(node)["raft_applied_index"], ask(node, "DEBUG", "DIGEST")) for node in group}) == 1
+
+
+@needs_small_process
+class GeneratedLoad(unittest.TestCase):
+    def check(self, shards, maxmemory):
+        """The seeds share a cluster, so that they also meet the fragmentation that earlier ones have left."""
+        options = ("--maxmemory", maxmemory, "--election-timeout", "2000")
+        with Sharded(shards, 3, options, environments=[machine(MACHINE_MB)] * shards) as cluster, \
+                StandaloneProxy(cluster.nodes) as proxy, contextlib.ExitStack() as checks:
+            checks.callback(assert_alive, cluster.nodes)
+            self.keys = []
+            for seed in range(FIRST_SEED, FIRST_SEED + SEEDS):
+                self.run_seed(cluster, proxy, seed, random.Random(f"{seed} {shards} {maxmemory}"))
+
+    def refill(self, client, rng):
+        dropped, self.keys = self.keys[:8 * ELEMENTS], self.keys[8 * ELEMENTS:]
+        client.ask("DEL", "tickets", "{hash}copy", *ADDS, *dropped)
+        client.ask("RPUSH", "tickets", *range(1000))
+        for add in ADDS.values():
+            fill(client, lambda _: add(rng.randbytes(8) + b"e" * 32 * KB), ELEMENTS)
+        pipeline(client, [("XGROUP", "CREATE", "stream", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream",
+                                                                   ">")])
+        while more := fill(client):
+            self.keys += more
+        for _ in range(rng.choice([0, 4 * ELEMENTS])):  # so that some large writes are admitted
+            client.ask("DEL", self.keys.pop(0))
+
+    def run_seed(self, cluster, proxy, seed, rng):
+        with proxy.connect(timeout=300) as client:
+            self.refill(client, rng)
+            generated = generated_commands(seed, cluster.nodes[0])
+            clients = rng.choice([1, 5, 20, 50, 200])
+            with ThreadPoolExecutor(clients) as pool:
+                runs = [pool.submit(run_client, random.Random(rng.random()), proxy, generated, max(1, 40 // clients))
+                        for _ in range(clients)]
+                wait_for(lambda: client.ask("LLEN", "tickets") < 1000 or runs[0].done(), "progress", 300)
+                disturb(rng, cluster)
+                popped, doubtful = map(sum, zip(*(run.result() for run in runs)))
+            for group in cluster.groups:
+                wait_for(lambda: assert_alive(group) or have_equal_data(group), "equal data", 300, 0.2)
+            self.assertIn(1000 - client.ask("LLEN", "tickets"), range(popped, popped + doubtful + 1), f"seed {seed}")
+        if "REDRAFT_SEEDS" in os.environ:
+            print(f"seed {seed}, {clients} clients, peaks in MB:", *(peak(node) // MB for node in cluster.nodes),
+                  file=sys.stderr)
+
+    def test_one_shard(self):
+        self.check(1, 0)
+
+    def test_one_shard_with_maxmemory(self):
+        self.check(1, MACHINE_MB * MB * 2 // 5)
+
+    def test_two_shards(self):
+        self.check(2, 0)
+
+    def test_two_shards_with_maxmemory(self):
+        self.check(2, MACHINE_MB * MB * 2 // 5)
