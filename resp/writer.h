@@ -35,7 +35,7 @@ class Writer {
   void set_protocol(Protocol protocol) { protocol_ = protocol; }
   [[nodiscard]] std::string& out() { return *out_; }
 
-  void ok() { element("+OK\r\n"); }
+  [[gnu::flatten]] void ok() { element("+OK\r\n"); }
   void simple(std::string_view text);  // without CR or LF
   // `text` begins with its code: "ERR syntax error". Line ends in it become spaces, as Redis does, since the client may
   // have put them there.

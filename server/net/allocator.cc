@@ -1,6 +1,7 @@
 #include "server/net/allocator.h"
 
 #include <fcntl.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,9 +17,9 @@ extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argu
     __attribute__((weak));
 
 // All threads and sizes share one arena. Otherwise the space that the clients' buffers once needed is lost to the data,
-// and a node with a memory limit fails long before it has used that much. As in Redis, large blocks get no extra page.
+// and a node with a memory limit fails long before it has used that much.
 extern "C" {
-const char* malloc_conf = "narenas:1,oversize_threshold:0,cache_oblivious:false";
+const char* malloc_conf = "narenas:1,oversize_threshold:0";
 }
 
 namespace redraft::net {
@@ -26,6 +27,7 @@ namespace {
 
 std::atomic<std::uint64_t> usable_memory = 0;
 std::atomic<std::uint64_t> lowest_since_purge = 0;
+std::atomic<bool> has_huge_pages = true;
 
 std::uint64_t statistic(const char* name) {
   std::size_t value = 0;
@@ -54,6 +56,10 @@ std::uint64_t metadata_bytes() {
   return statistic("stats.metadata");
 }
 
+std::uint64_t heap_resident_bytes() {
+  return statistic("stats.resident");
+}
+
 // The first call comes after the process's last fork.
 std::uint64_t anonymous_bytes() {
   static const int statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
@@ -73,6 +79,11 @@ void return_free_pages(std::uint64_t coming) {
   if (mallctl == nullptr || usable_memory == 0) return;
   const std::uint64_t resident = anonymous_bytes();
   lowest_since_purge = std::min(lowest_since_purge.load(), resident);
+  // One touched byte makes a whole huge page resident, which jemalloc neither counts nor returns.
+  if (resident + coming + std::max<std::uint64_t>(usable_memory / 4, 1 << 30) > usable_memory &&
+      has_huge_pages.exchange(false)) {
+    prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+  }
   if (resident + coming < (lowest_since_purge + usable_memory) / 2) return;
   mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
   lowest_since_purge = anonymous_bytes();

@@ -13,9 +13,11 @@ namespace redraft::net {
 // as recent as the last call of `allocated_bytes`.
 [[nodiscard]] std::uint64_t heap_address_space();
 
-// Return the bytes of the pages that hold allocations, and of jemalloc's own data. They are as recent as that figure.
+// Return the bytes of the pages that hold allocations, of jemalloc's own data, and of both with the freed pages that it
+// keeps. They are as recent as that figure.
 [[nodiscard]] std::uint64_t active_bytes();
 [[nodiscard]] std::uint64_t metadata_bytes();
+[[nodiscard]] std::uint64_t heap_resident_bytes();
 
 // jemalloc keeps freed pages for ten seconds, and a container's limit counts them. `return_free_pages` returns them to
 // the system if the process, with `coming` more bytes, has used half of the memory that was free after the last time.

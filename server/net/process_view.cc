@@ -77,11 +77,11 @@ replica::local::ProcessView read_process_view() {
   return_free_pages();
   view.footprint_bytes = anonymous_bytes();
   if (const std::uint64_t active = active_bytes(); active != 0) {
-    constexpr std::uint64_t kOutsideHeap = std::uint64_t{4} << 20;  // stacks and static data
+    const std::uint64_t outside_heap = view.footprint_bytes - std::min(view.footprint_bytes, heap_resident_bytes());
     // ulimit also counts the pages that were never touched.
     const bool has_ulimit = view.mappable_bytes != UINT64_MAX;
     view.footprint_bytes =
-        std::min(has_ulimit ? UINT64_MAX : view.footprint_bytes, active + metadata_bytes() + kOutsideHeap);
+        std::min(has_ulimit ? UINT64_MAX : view.footprint_bytes, active + metadata_bytes() + outside_heap);
     view.fragmented_bytes = active - std::min(active, view.allocator_allocated_bytes);
   }
   rusage usage{};

@@ -50,7 +50,10 @@ class BudgetedStore {
     context.applying = true;
     context.may_block = false;
     context.budget = &budget_;
-    execute(context);
+    if (omits_replies) reply.set_gate([](std::size_t, std::size_t) { return false; });
+    const resp::Writer::Deferred start = reply.defer();
+    run_within(context, request_bytes, execute);
+    nominal_reply = reply.nominal_size(start);
     budget_.save(*store_);
     next_random = random.next();
     return out;
@@ -80,6 +83,9 @@ class BudgetedStore {
 
   std::uint64_t clock_ms = 1'700'000'000'000;
   std::uint8_t level = kThirdLevel;
+  std::uint64_t request_bytes = kNoTransientMax;
+  bool omits_replies = false;
+  std::uint64_t nominal_reply = 0;
   resp::Writer::Protocol protocol = resp::Writer::Protocol::kResp2;
   std::uint64_t next_random = 0;  // the random number that a later command of the same transaction would draw
 
@@ -325,6 +331,66 @@ TEST(MemoryBudget, RepliesAndWorkingMemoryThatRepeatAValueAreBounded) {
   for (const BudgetWords& words : executed) EXPECT_EQ(node.apply(words), error_line(kReplyDropped)) << words[0];
   EXPECT_EQ(node.apply({"HTTL", "hash", "FIELDS", "1", "f"}), "*1\r\n:100\r\n");
   EXPECT_TRUE(node.apply({"XPENDING", "stream", "g", "-", "+", "1"}).ends_with(":25\r\n")) << "all were delivered";
+}
+
+// The oracle has no limit, and runs only the commands that the leader has accepted.
+TEST(MemoryBudget, ACommandGetsItsWholeReplyOrChangesNothing) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    Random random(seed);
+    BudgetedStore leader;
+    BudgetedStore follower;
+    BudgetedStore oracle;
+    follower.omits_replies = true;
+    for (BudgetedStore* node : {&leader, &follower, &oracle}) {
+      node->level = kNewestLevel;
+      node->protocol = seed % 2 == 0 ? resp::Writer::Protocol::kResp2 : resp::Writer::Protocol::kResp3;
+      node->apply({"XGROUP", "CREATE", "x", "g", "0", "MKSTREAM"});
+      for (int i = 1; i <= 60; ++i) {
+        const std::string name = std::to_string(i);
+        const std::string text = name + std::string(5000, 'e');
+        const std::vector<BudgetWords> adds{{"RPUSH", "l", text},           {"SADD", "s", text},
+                                            {"ZADD", "z", name, text},      {"HSET", "h", name, text},
+                                            {"XADD", "x", name, "f", text}, {"APPEND", "k", text}};
+        for (const BudgetWords& words : adds) node->apply(words);
+      }
+    }
+    int refused = 0;
+    for (int step = 0; step < 60; ++step) {
+      const int count = 1 + static_cast<int>(random.below(30));
+      const std::string n = std::to_string(count);
+      const std::vector<BudgetWords> choices{
+          {"LPOP", "l", n},
+          {"LMPOP", "1", "l", "RIGHT", "COUNT", n},
+          {"SPOP", "s", n},
+          {"ZPOPMAX", "z", n},
+          {"GETDEL", "k"},
+          {"SET", "k", "v", "GET"},
+          {"XREADGROUP", "GROUP", "g", n, "COUNT", n, "STREAMS", "x", ">"},
+          {"XREADGROUP", "GROUP", "g", "c", "COUNT", n, "CLAIM", "0", "STREAMS", "x", ">"},
+          {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", "0"},
+          {"XAUTOCLAIM", "x", "g", "c", "0", "0", "COUNT", n},
+          with_repeats({"XCLAIM", "x", "g", "c", "0"}, {"1"}, count),
+          with_repeats({"HGETEX", "h", "EX", n, "FIELDS", n}, {n}, count),
+          {"SORT", "l", "ALPHA", "LIMIT", "0", n},
+          {"ZRANGE", "z", "0", n, "WITHSCORES"},
+          {"XRANGE", "x", "-", n},
+          {"HSCAN", "h", "0", "COUNT", n}};
+      const BudgetWords& words = choices[random.below(choices.size())];
+      SCOPED_TRACE("seed " + std::to_string(seed) + ", step " + std::to_string(step) + ": " + words[0]);
+      leader.request_bytes = follower.request_bytes = random.below(160'000);
+      const std::string reply = leader.apply(words);
+      const bool is_refused = reply == error_line(kOverFreeMemory);
+      refused += is_refused ? 1 : 0;
+      ASSERT_EQ(follower.apply(words) == error_line(kOverFreeMemory), is_refused);
+      ASSERT_EQ(follower.nominal_reply, resp::Writer::nominal_size(reply, resp::Writer::kElementBytes));
+      ASSERT_LE(reply.size(), leader.request_bytes + 1000);
+      ASSERT_TRUE(oracle.apply(is_refused ? BudgetWords{"DBSIZE"} : words) == reply || is_refused);
+      ASSERT_EQ(leader.digest(), oracle.digest());
+      ASSERT_EQ(follower.digest(), oracle.digest());
+    }
+    EXPECT_GT(refused, 5);
+    EXPECT_LT(refused, 55);
+  }
 }
 
 // The leader replies in its client's protocol and followers reply in RESP2, so their replies reach the size limit after

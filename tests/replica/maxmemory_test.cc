@@ -235,10 +235,9 @@ TEST_F(MaxmemoryTest, ATransactionsReplyIsBounded) {
   limit_to(64 * kMegabyte, "noeviction");
   pipe({{"SETRANGE", "k", std::to_string(33 * kMegabyte), "x"}});
   Talker client(*world_, leader().id());
-  client.say({{"MULTI"}, {"GET", "k"}, {"GETEX", "k", "EX", "100"}, {"TTL", "k"}, {"EXEC"}});
-  EXPECT_TRUE(world_->run_until(10'000'000, [&] { return client.heard().ends_with(":100\r\n"); }));
-  EXPECT_TRUE(client.heard().ends_with(
-      "x\r\n-ERR The command was executed, but its reply is too large for 'maxmemory'.\r\n:100\r\n"));
+  client.say({{"MULTI"}, {"EXPIRE", "k", "100"}, {"GET", "k"}, {"GETDEL", "k"}, {"EXEC"}, {"TTL", "k"}});
+  EXPECT_TRUE(world_->run_until(10'000'000, [&] { return client.heard().ends_with(":-1\r\n"); }));
+  EXPECT_NE(client.heard().find("-EXECABORT Transaction discarded because of: OOM "), std::string::npos);
   expect_equal_nodes();
 }
 

@@ -235,6 +235,13 @@ groups:
         annotations:
           summary: The data on {{ $labels.instance }} use more than 90 % of maxmemory
           description: At the limit, keys are evicted or writes are refused, depending on maxmemory-policy.
+      - alert: RedraftDataMemoryFull
+        expr: redis_memory_used_dataset_bytes > 0.9 * (redraft_data_memory_max_bytes > 0)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The data on {{ $labels.instance }} use more than 90 % of the memory that it has for them
+          description: At the limit, writes get -OOM. Delete keys, or add memory or a shard.
       - alert: RedraftMachineMemoryFull
         expr: redis_memory_used_rss_bytes > 0.9 * (redraft_usable_memory_bytes or redis_total_system_memory_bytes)
         for: 5m

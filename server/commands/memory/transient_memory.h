@@ -30,7 +30,8 @@ inline constexpr std::string_view kReplyDropped =
     "ERR The command was executed, but its reply is too large for 'maxmemory'.";
 
 // Returns true if the reply can be much larger than the request.
-[[nodiscard]] inline bool may_return_values(const Command& command, std::span<const std::string_view> arguments) {
+[[nodiscard]] [[gnu::always_inline]] inline bool may_return_values(const Command& command,
+                                                                   std::span<const std::string_view> arguments) {
   if (command.id != CommandId::kSet) {
     return command.has(kReturnsValues) || (command.is(kReadonly) && !command.has(kCostsItsArguments));
   }

@@ -222,7 +222,8 @@ bool Clients::is_full(const Client& client) const {
   if (!client.session().held() && client.session().input_drained) return false;
   // Allow more input from a client that is not reading its replies: it may write a long pipeline before it reads any.
   const bool unread = client.session().held(replica::Hold::kSlowReader);
-  return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : kHeldInputMax);
+  const std::size_t held_max = unparsed_bytes_ > sink_.buffer_bytes_max() ? kCrowdInputMin : kHeldInputMax;
+  return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : held_max);
 }
 
 void Clients::resume_full(Client& client) {

@@ -86,7 +86,7 @@ ClientBudget::Admission ClientBudget::admit_write(Session& session, std::uint64_
 }
 
 ClientBudget::Admission ClientBudget::retry_read(Session& session, std::uint64_t bytes) {
-  if (session.output().empty()) session.output().shrink_to_fit();
+  if (session.output().size() <= kPayloadMax) session.output().shrink_to_fit();
   machine_.sample();
   if (bytes > machine_.budget() || group_.applying()) return Admission::kRefuse;
   // A read that lacks working memory knows only a lower bound of its needs, so each attempt asks for more.

@@ -223,7 +223,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void make_room(std::uint64_t wanted = 0) { memory_.make_room(wanted); }
   void pause_writes(bool paused) { memory_.pause_writes(paused); }
   [[nodiscard]] const commands::MemoryLimit& memory_limit() const { return memory_.limit(); }
-  [[nodiscard]] bool limits_memory() const { return memory_.has_limit(unapplied_bytes()) && leading(); }
+  [[nodiscard]] [[gnu::always_inline]] bool limits_memory() const {
+    return memory_.has_limit(unapplied_bytes()) && leading();
+  }
   [[nodiscard]] bool evicting() const { return memory_.evicting(); }
   [[nodiscard]] bool lacks_memory() const { return memory_.lacks_memory(); }
   [[nodiscard]] bool has_memory_for(const commands::MemoryDemand& demand, std::uint64_t unproposed) const {

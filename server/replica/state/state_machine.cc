@@ -59,6 +59,21 @@ std::optional<AuditRange> decode_words(std::string_view text) {
   return AuditRange::take(rest);
 }
 
+void adopt_protocol(const CommandHeader& header, resp::Writer& reply) {
+  if ((header.details[0] & kRepliesInResp3) == kRepliesInResp3) reply.set_protocol(resp::Writer::Protocol::kResp3);
+}
+
+// Returns false if the command was undone.
+[[gnu::noinline]] bool execute_bounded(commands::Context& context) {
+  if (commands::is_script_call(*context.command) && needs_undo_log(context))
+    return run_undoably(context, false, commands::execute);
+  commands::run_within(context, commands::request_memory_max(context), [](commands::Context& inner) {
+    inner.budget->refunds_ordinary_writes() ? commands::run_refunding(inner, commands::execute)
+                                            : commands::execute(inner);
+  });
+  return true;
+}
+
 }  // namespace
 
 void StateMachine::start(std::unique_ptr<store::Store> store, Fragments fragments, raft::LogIndex applied,
@@ -187,14 +202,12 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
   context.origin = command.caller();
   context.user = command.header.user;
   context.applying = true;
-  if ((command.header.details[0] & kRepliesInResp3) == kRepliesInResp3 && command.header.id != CommandId::kFragment) {
-    reply.set_protocol(resp::Writer::Protocol::kResp3);
-  }
   switch (command.header.id) {
     case CommandId::kShardStep:
       shard_entries_.apply_step(context);
       break;
     case CommandId::kShardCommit:
+      adopt_protocol(command.header, reply);
       context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
       shard_entries_.apply_commit(context, ran);
       break;
@@ -253,6 +266,9 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
       break;
     case CommandId::kFragment:
       return add_fragment(context, command, ran);
+    case CommandId::kTransaction:
+      adopt_protocol(command.header, reply);
+      [[fallthrough]];
     default:
       if (store_->shards().active()) {
         context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
@@ -291,16 +307,11 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
       return context.reply.error(why);
     }
   }
-  if (commands::is_script_call(id) && needs_undo_log(context)) {
-    ran.refused = !run_undoably(context, false, commands::execute);
-  } else if (memory_budget_.refunds_ordinary_writes()) [[unlikely]] {
-    commands::run_within(context, commands::request_memory_max(context),
-                         [](commands::Context& inner) { commands::run_refunding(inner, commands::execute); });
-  } else if (commands::is_open_ended(*context.command) ||
-             commands::may_return_values(*context.command, context.arguments)) {
-    commands::run_within(context, commands::request_memory_max(context), commands::execute);
-  } else {
+  if (!commands::is_open_ended(*context.command) && !commands::may_return_values(*context.command, context.arguments) &&
+      !memory_budget_.refunds_ordinary_writes()) {
     commands::execute(context);
+  } else {
+    ran.refused = !execute_bounded(context);
   }
   ran.waits = context.blocked;
   ran.timeout_ms = context.block_timeout_ms;

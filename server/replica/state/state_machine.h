@@ -92,8 +92,8 @@ class StateMachine {
   // Runs the queued commands of a transaction, starting in `db`, without checking the user's permissions.
   void run_permitted_commands(commands::Context& context, std::uint32_t db);
   // Runs the context's command as one of those, and serves no blocked clients. The transaction's reply begins at offset
-  // 0.
-  void run_permitted_command(commands::Context& context);
+  // 0, and has the nominal size `reply_bytes` so far.
+  void run_permitted_command(commands::Context& context, std::uint64_t reply_bytes);
   // Returns whether any key in `seen`, the first argument of a logged EXEC, may have changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
   // Returns whether one has changed. An entry without kExactWatch takes every key that may have changed for changed.

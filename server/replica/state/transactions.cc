@@ -25,6 +25,8 @@ using commands::CommandId;
 
 namespace {
 
+constexpr std::uint64_t kCopiesOfPartReplies = 8;  // on their way to the coordinator and to its client
+
 // SELECT inside a transaction affects the state: later queued commands run in that database on every node.
 std::uint32_t select_queued(const store::Store& store, std::span<const std::string_view> arguments, resp::Writer& reply,
                             std::uint32_t db) {
@@ -201,7 +203,7 @@ void StateMachine::run_permitted_commands(commands::Context& context, std::uint3
   permitted_ = false;
 }
 
-void StateMachine::run_permitted_command(commands::Context& context) {
+void StateMachine::run_permitted_command(commands::Context& context, std::uint64_t reply_bytes) {
   const Command& command = *context.command;
   const Arguments arguments = context.arguments;
   if (command.id == CommandId::kClientOnce) return context.reply.ok();
@@ -216,12 +218,15 @@ void StateMachine::run_permitted_command(commands::Context& context) {
   }
   const resp::Writer::Deferred start = context.reply.defer();
   const std::size_t begin = context.reply.size();
-  run_queued(context, command, arguments, commands::request_memory_max(context));
+  std::uint64_t bytes_max = commands::request_memory_max(context);
+  if (bytes_max != commands::kNoTransientMax) bytes_max -= std::min(bytes_max, kCopiesOfPartReplies * reply_bytes);
+  if (bytes_max != commands::kNoTransientMax && commands::may_return_values(command, arguments))
+    bytes_max /= kCopiesOfPartReplies;
+  run_queued(context, command, arguments, bytes_max);
   legacy_bound_reply(context, 0, begin, start);
 }
 
 std::uint64_t StateMachine::transaction_memory_max(const commands::Context& context) const {
-  constexpr std::uint64_t kCopiesOfPartReplies = 8;  // on their way to the coordinator and to its client
   const std::uint64_t bytes = commands::request_memory_max(context);
   if (!permitted_ || bytes == commands::kNoTransientMax) return bytes;
   const bool was_rehearsed = store_->rewound_ms() != 0 && store_->journal() == nullptr;

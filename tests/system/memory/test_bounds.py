@@ -71,7 +71,8 @@ class Bounds(unittest.TestCase):
             client.ask("SADD", "set", "x" * MB)
             for words in (("MULTI",), ("INCR", "n"), ("SRANDMEMBER", "set", -1000)):
                 client.ask(*words)
-            self.assertTrue(client.call("EXEC").raw.startswith(b"*2\r\n:1\r\n-OOM "))
+            self.assertTrue(client.call("EXEC").raw.startswith(b"-EXECABORT Transaction discarded because of: OOM "))
+            self.assertEqual(client.ask("EXISTS", "n"), 0)
             cluster.wait_equal()
 
     def test_a_node_without_memory_aborts_instead_of_diverging(self):

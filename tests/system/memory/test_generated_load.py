@@ -20,6 +20,7 @@ from shards.sharded import Sharded, ask, call
 FIRST_SEED = fresh_seed()
 SEEDS = int(os.environ.get("REDRAFT_SEEDS", 25 if os.environ.get("REDRAFT_LONG") else 1))
 MACHINE_MB = int(os.environ.get("REDRAFT_MACHINE_MB", 256))
+TIMEOUT = MACHINE_MB // 4
 ELEMENTS = MACHINE_MB  # of 32 KB in each large value
 ADDS = {
     "string": lambda text: ("APPEND", "string", text),
@@ -65,7 +66,7 @@ def run_client(rng, proxy, generated, requests):
         size = rng.choices([0, MACHINE_MB * 4 * KB, MACHINE_MB * 60 * KB, MACHINE_MB * 120 * KB], [30, 15, 2, 1])[0]
         return (*words[:-1], b"a" * size) if size and len(words) > 2 else words
     popped = doubtful = 0
-    with proxy.connect(timeout=300, protocol=rng.choice([2, 3])) as client:
+    with proxy.connect(timeout=TIMEOUT, protocol=rng.choice([2, 3])) as client:
         for _ in range(requests):
             if rng.random() < 0.6:
                 client.call(*choose())
@@ -120,18 +121,18 @@ class GeneratedLoad(unittest.TestCase):
             client.ask("DEL", self.keys.pop(0))
 
     def run_seed(self, cluster, proxy, seed, rng):
-        with proxy.connect(timeout=300) as client:
+        with proxy.connect(timeout=TIMEOUT) as client:
             self.refill(client, rng)
             generated = generated_commands(seed, cluster.nodes[0])
             clients = rng.choice([1, 5, 20, 50, 200])
             with ThreadPoolExecutor(clients) as pool:
                 runs = [pool.submit(run_client, random.Random(rng.random()), proxy, generated, max(1, 40 // clients))
                         for _ in range(clients)]
-                wait_for(lambda: client.ask("LLEN", "tickets") < 1000 or runs[0].done(), "progress", 300)
+                wait_for(lambda: client.ask("LLEN", "tickets") < 1000 or runs[0].done(), "progress", TIMEOUT)
                 disturb(rng, cluster)
                 popped, doubtful = map(sum, zip(*(run.result() for run in runs)))
             for group in cluster.groups:
-                wait_for(lambda: assert_alive(group) or have_equal_data(group), "equal data", 300, 0.2)
+                wait_for(lambda: assert_alive(group) or have_equal_data(group), "equal data", TIMEOUT, 0.2)
             self.assertIn(1000 - client.ask("LLEN", "tickets"), range(popped, popped + doubtful + 1), f"seed {seed}")
         if "REDRAFT_SEEDS" in os.environ:
             print(f"seed {seed}, {clients} clients, peaks in MB:", *(peak(node) // MB for node in cluster.nodes),

@@ -56,7 +56,7 @@ class SmallMachine(unittest.TestCase):
             leave_free(new, 100 * MB)
             done = subprocess.run([SERVER, "--import", file.name, f"127.0.0.1:{new.port}"], capture_output=True)
             self.assertEqual(done.returncode, 1)
-            self.assertRegex(done.stderr, b"lacks memory|memory of its machine")
+            self.assertRegex(done.stderr, b"data-memory-max|memory of its machine")
             self.assertTrue(new.alive)
 
     def test_nodes_that_keep_running_out_say_what_they_need_and_skip_nothing(self):
@@ -67,7 +67,7 @@ class SmallMachine(unittest.TestCase):
                     acknowledged.append(len(acknowledged))
             return raft_info(node).get("raft_halted_waits_for") == "memory"
         acknowledged = []
-        with Cluster(1, short_timeout=True) as cluster:
+        with Cluster(1, ("--data-memory-max", "0"), short_timeout=True) as cluster:
             node, = cluster.nodes
             leave_free(node, 150 * MB)
             with Supervisor(cluster.nodes):

@@ -94,6 +94,10 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
     session.hold(Hold::kOrder);
     return false;
   }
+  // The plan, the locks, the decision and the messages hold about eight copies of the request.
+  const std::size_t size = encoded_size({}, arguments) + session.transaction.commands.size();
+  if (size > kPayloadMax && !in_progress(session) && 8 * size > group_.machine_memory().free_budget())
+    return refusals_.refuse(session, &command, ClientBudget::kRequestError);
   const bool blocks = BlockingRequest::may_block(command, arguments) && !idempotency_.awaits_reply(session);
   if (blocks) {
     const CrossShardWaits::Step step = waits_.advance(session, command, arguments);

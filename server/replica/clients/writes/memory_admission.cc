@@ -114,6 +114,8 @@ Group::Admission MemoryAdmission::admit_transient(Session& session, const Comman
     kept_arguments(session, read, read_arguments_);
     reply_bytes += estimate(session, *read.command, read_arguments_);
   }
+  if (session.proxy.session != nullptr && reply_bytes <= store::SessionTable::kReplyMax)
+    reply_bytes *= 2;  // it is stored
   const std::uint64_t bytes = Pipeline::fits(size) ? 0 : size + size / 2 + kBytesPerArgument * arguments.size();
   if (bytes + reply_bytes <= ClientBudget::kSmallBytes) return Group::Admission::kPropose;
   const Group::Admission admission = budget_.admit_write(session, bytes, reply_bytes);

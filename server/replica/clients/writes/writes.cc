@@ -77,7 +77,8 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
       memory_(memory),
       proxy_sessions_(proxy_sessions) {}
 
-// Returns what `propose` returns, unless the write may be logged. Then it updates the memory budget, and sets `demand`.
+// Returns what `propose` returns, unless the write may be logged. Then it logs the grants and inputs, and sets
+// `demand`.
 [[gnu::noinline]] std::optional<bool> Writes::check_memory(Session& session, const Command& command,
                                                            Arguments arguments, std::size_t size, bool is_commit,
                                                            commands::MemoryDemand& demand) {
@@ -107,6 +108,7 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
     if (!is_commit && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
     group_.grant_memory(demand.bytes);
   }
+  if (is_transaction ? session.transaction.calls_script : commands::is_script_call(command)) group_.log_script_inputs();
   return std::nullopt;
 }
 
@@ -146,9 +148,6 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
       commands::may_return_values(command, arguments)) {
     if (const std::optional<bool> consumed = check_memory(session, command, arguments, size, !commit.empty(), demand))
       return *consumed;
-  }
-  if (id == CommandId::kTransaction ? session.transaction.calls_script : commands::is_script_call(id)) {
-    group_.log_script_inputs();
   }
   output_.count(session, command);
   Pending pending{

@@ -69,7 +69,7 @@ void PoisonRecovery::report_shortage() {
   host_.log(LogLevel::kWarning, "The previous process has ended because " + explain_shortage());
 }
 
-// The sizing page advises twice the data, and the data have outgrown the machine.
+// The data have outgrown the machine by an unknown amount, so the estimate is generous.
 std::uint64_t PoisonRecovery::needed_memory() const {
   return record().shortage().usable + record().shortage().used;
 }

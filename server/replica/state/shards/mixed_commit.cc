@@ -305,10 +305,14 @@ bool ShardEntries::commit_mixed(commands::Context& context, const CommitPlan& pl
   if (!borrow_parts(context, plan, borrowed)) return false;
   PartRunner own(state_, replies_, context, plan.resp3);
   MixedRun run(context, plan, *program, borrowed, own);
-  // Only commands on borrowed values can grow a shard by an amount that it has not agreed to.
-  const auto last_borrowing = std::ranges::find_if(program->steps.rbegin(), program->steps.rend(), &MixedStep::borrows);
-  const MixedStep* const checked =
-      plan.extension.undoable && last_borrowing != program->steps.rend() ? &*last_borrowing : nullptr;
+  // Only commands on borrowed values can grow a shard by an amount that it has not agreed to, but any command of a
+  // transaction can lack memory.
+  const bool is_bounded = plan.command == commands::CommandId::kTransaction && context.budget->active() &&
+                          context.has(Feature::kMachineBudget);
+  const auto last = std::ranges::find_if(program->steps.rbegin(), program->steps.rend(), [&](const MixedStep& step) {
+    return is_bounded || (plan.extension.undoable && step.borrows());
+  });
+  const MixedStep* const checked = last != program->steps.rend() ? &*last : nullptr;
   if (checked != nullptr) {
     borrowed.keep_undo_log(context);
     own.begin_trial(borrowed);
@@ -317,7 +321,8 @@ bool ShardEntries::commit_mixed(commands::Context& context, const CommitPlan& pl
   for (const MixedStep& step : program->steps) {
     pace.step();
     run.run(step);
-    if (&step != checked) continue;
+    if (is_bounded && !own.shortage().empty()) borrowed.abort_request('-' + own.shortage());
+    if (&step != checked && (!is_bounded || own.shortage().empty())) continue;
     if (const std::string why = reason_to_undo(context, plan, borrowed); !why.empty()) {
       borrowed.undo();
       context.reply.error(why);

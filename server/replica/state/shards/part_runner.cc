@@ -32,6 +32,7 @@ void PartRunner::run_borrowed(const PartStep& step, commands::Surroundings& surr
 
 void PartRunner::run_in(commands::Surroundings& surroundings, const PartStep& step, bool shown) {
   const std::size_t begin = replies_.size();
+  const resp::Writer::Deferred start = writer_.defer();
   commands::Context context = nested_context(outer_, surroundings, writer_);
   context.command = commands::find_command(step.command);
   context.arguments = step.arguments;
@@ -40,9 +41,12 @@ void PartRunner::run_in(commands::Surroundings& surroundings, const PartStep& st
   ensure(surroundings.enter_command(context), "only a script can stop a request that has begun to run");
   const bool is_derived = step.kind == PartStep::Kind::kDerived;
   if (is_derived) context.budget = nullptr;  // the client has its reply, so no lack of memory may refuse the command
-  is_derived ? commands::execute(context) : state_.run_permitted_command(context);
+  is_derived ? commands::execute(context) : state_.run_permitted_command(context, writer_.nominal_size(first_));
   surroundings.leave_command(context);
-  if (is_derived) return replies_.resize(begin);
+  if (is_derived) return writer_.rollback(start);
+  if (const std::string_view reply = std::string_view(replies_).substr(begin); reply.starts_with("-OOM ")) {
+    shortage_ = reply.substr(1, reply.find('\r') - 1);
+  }
   db_ = context.db;
   ++count_;
   if (shown) show(step, std::string_view(replies_).substr(begin));

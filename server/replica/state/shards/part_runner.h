@@ -36,6 +36,8 @@ class PartRunner {
   [[nodiscard]] resp::Writer::Protocol protocol() const { return writer_.protocol(); }
   // Returns the database that the last command has left selected.
   [[nodiscard]] std::uint32_t db() const { return db_; }
+  // Returns the error of a command that has lacked memory, or an empty string.
+  [[nodiscard]] const std::string& shortage() const { return shortage_; }
   // Returns the replies as an array.
   [[nodiscard]] std::string take_replies();
 
@@ -47,6 +49,8 @@ class PartRunner {
   const commands::Context& outer_;
   std::string replies_;
   resp::Writer writer_;
+  resp::Writer::Deferred first_ = writer_.defer();
+  std::string shortage_;
   std::size_t count_ = 0;
   std::uint32_t db_;
   commands::Surroundings* trial_ = nullptr;
