@@ -26,6 +26,12 @@ bool waits_for_node(const Session& session) {
          session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
 }
 
+// A cross-shard request is not counted until the other shards have answered.
+bool is_in_flight(const Session& session, std::uint64_t request) {
+  if (session.command_number < request) return session.held(Hold::kShards) || !session.held();
+  return !session.pending.empty() && session.pending.front().number <= request && !session.waits();
+}
+
 }  // namespace
 
 ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand& running, Closer& closer)
@@ -117,9 +123,7 @@ void ClientBudget::end_turns() {
   for (; !reservations_.empty(); reservations_.pop_front()) {
     const Reservation& oldest = reservations_.front();
     const Session* const session = sessions_.find(oldest.session);
-    if (session != nullptr && !session->pending.empty() && session->pending.front().number <= oldest.request &&
-        !session->waits())
-      break;
+    if (session != nullptr && is_in_flight(*session, oldest.request)) break;
     reserved_ -= oldest.bytes;
   }
   Session* const receiver = receiver_ == kNoSession ? nullptr : sessions_.find(receiver_);

@@ -94,10 +94,10 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
     session.hold(Hold::kOrder);
     return false;
   }
-  // The plan, the locks, the decision and the messages hold about eight copies of the request.
-  const std::size_t size = encoded_size({}, arguments) + session.transaction.commands.size();
-  if (size > kPayloadMax && !in_progress(session) && 8 * size > group_.machine_memory().free_budget())
-    return refusals_.refuse(session, &command, ClientBudget::kRequestError);
+  if (!in_progress(session)) {
+    const auto admission = writes_.memory().admit_cross_shard(session, command, arguments);
+    if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
+  }
   const bool blocks = BlockingRequest::may_block(command, arguments) && !idempotency_.awaits_reply(session);
   if (blocks) {
     const CrossShardWaits::Step step = waits_.advance(session, command, arguments);
@@ -473,7 +473,7 @@ bool CrossShardCommands::run_read(Session& session, Request& request, Arguments 
     store.begin_read(context.clock_ms);
     try {
       request.plan.split ? request.plan.join_read(attempts_.at(id), id.shard, context, group_)
-                         : run_guarded_read(context, group_.poison().reads());
+                         : run_guarded_read(context, group_);
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
       reply.clear();
       writer.error(std::string("ERR ") + error.what());

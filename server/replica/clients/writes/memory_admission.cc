@@ -124,4 +124,21 @@ Group::Admission MemoryAdmission::admit_transient(Session& session, const Comman
   return admission;
 }
 
+Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Command& command, Arguments arguments) {
+  constexpr std::uint64_t kCopiesOfRequest = 8;  // in the plan, the locks, the decision and the messages
+  constexpr std::uint64_t kFetchedBytes = std::uint64_t{4} << 20;  // a guess, since the values are not here
+  const std::size_t size = encoded_size({}, arguments) + session.transaction.commands.size();
+  const std::uint64_t bytes = size > ClientBudget::kSmallBytes ? kCopiesOfRequest * size : 0;
+  // A request that takes locks must not wait for memory that the next owners of those locks have reserved.
+  const bool only_reads =
+      command.is(commands::kReadonly) && !command.is(commands::kBlocking) && command.range.first != 0;
+  if (bytes == 0 && !only_reads) return Group::Admission::kPropose;
+  const Group::Admission admission = bytes > group_.machine_memory().budget()
+                                         ? Group::Admission::kRefuse
+                                         : budget_.admit_write(session, bytes, only_reads ? kFetchedBytes : 0);
+  if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, ClientBudget::kRequestError);
+  if (admission == Group::Admission::kPropose && only_reads) budget_.reserve(session, bytes + kFetchedBytes);
+  return admission;
+}
+
 }  // namespace redraft::replica

@@ -37,6 +37,9 @@ class MemoryAdmission {
   // the write may be proposed.
   [[nodiscard]] Group::Admission admit_transient(Session& session, const commands::Command& command,
                                                  Arguments arguments, std::size_t size);
+  // The same for a request that is about to ask other shards.
+  [[nodiscard]] Group::Admission admit_cross_shard(Session& session, const commands::Command& command,
+                                                   Arguments arguments);
   [[nodiscard]] std::uint64_t estimate(const Session& session, const commands::Command& command,
                                        Arguments arguments) const;
   [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }

@@ -37,6 +37,7 @@ class Writes {
   [[nodiscard]] bool accepts_script(const Session& session) const;
   // Returns the error if this leader refuses its part of a cross-shard write now, and otherwise an empty string.
   [[nodiscard]] std::string_view error_for_parts() const;
+  [[nodiscard]] MemoryAdmission& memory() { return memory_; }
 
  private:
   std::optional<bool> check_memory(Session& session, const commands::Command& command, Arguments arguments,

@@ -1,5 +1,6 @@
 #include "server/replica/shards/commit/fetched_values.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/commands/memory/transient_memory.h"
@@ -94,14 +95,19 @@ std::uint64_t memory_of_key(const store::Store& store, std::uint32_t db, std::st
   return key->memory() + (key->object() == nullptr ? 0 : key->object()->memory());
 }
 
-void run_guarded_read(commands::Context& context, PoisonReads& poison_reads) {
+void run_guarded_read(commands::Context& context, Group& group) {
+  constexpr std::uint64_t kCopiesOfReply = 4;  // on its way to the client
   const PoisonReads::Arguments arguments = context.arguments;
-  const RunningRead read(poison_reads, context.command->id, context.db, arguments);
-  read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
+  const RunningRead read(group.poison().reads(), context.command->id, context.db, arguments);
+  if (read.refused()) return context.reply.error(PoisonReads::kError);
+  MachineMemory& machine = group.machine_memory();
+  const std::uint64_t before = context.reply.size();
+  const std::uint64_t bytes_max = std::max<std::uint64_t>(machine.free_with_quarters(1) / kCopiesOfReply, kPayloadMax);
+  commands::run_within(context, excess(bytes_max, before), commands::execute);
+  machine.note_growth(kCopiesOfReply * (context.reply.size() - before));
 }
 
 void run_read_share(commands::Context& context, std::string_view share, Group& group) {
-  const std::uint64_t bytes_max = group.machine_memory().free_with_quarters(1) / 4;  // the reply is copied on its way
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
   CommandReader reader(share);
@@ -113,15 +119,13 @@ void run_read_share(commands::Context& context, std::string_view share, Group& g
     context.arguments = arguments;
     const resp::Writer::Deferred start = context.reply.defer();
     try {
-      commands::run_within(context, excess(bytes_max, context.reply.size()),
-                           [&](commands::Context& read) { run_guarded_read(read, group.poison().reads()); });
+      run_guarded_read(context, group);
     } catch (const std::exception& error) {  // a read has changed nothing except this reply
       context.reply.rollback(start);
       context.reply.error(std::string("ERR ") + error.what());
     }
   }
   context.arguments = {};
-  group.machine_memory().note_growth(4 * context.reply.size());
   context.reply.end_array(whole, count);
 }
 

@@ -32,7 +32,7 @@ struct FetchRequest {
 [[nodiscard]] std::optional<std::string> fetch_values(Group& group, const ShardStep& step);
 
 // Runs the context's command, which only reads, unless it is known to crash nodes.
-void run_guarded_read(commands::Context& context, PoisonReads& poison_reads);
+void run_guarded_read(commands::Context& context, Group& group);
 // Runs a shard's share of a split read, and writes an array of the replies. Call it after Store::begin_read.
 void run_read_share(commands::Context& context, std::string_view share, Group& group);
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/commands/scripts.h"
+#include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/shards/commit/key_readiness.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -33,7 +34,7 @@ void write_database_counts(const store::Store& store, resp::Writer& reply) {
   reply.end_array(whole, count);
 }
 
-void run_query(commands::Context& context, PoisonReads& poison_reads) {
+void run_query(commands::Context& context, Group& group) {
   if (context.command->id == commands::CommandId::kInfo) return write_database_counts(context.store, context.reply);
   const commands::Command& command = *context.command;
   const bool is_for_all = command.reach == commands::Reach::kKeyspace || command.reach == commands::Reach::kScripts;
@@ -41,9 +42,7 @@ void run_query(commands::Context& context, PoisonReads& poison_reads) {
     return context.reply.error("ERR This command cannot be asked of another shard");
   }
   try {
-    const PoisonReads::Arguments arguments = context.arguments;
-    const RunningRead read(poison_reads, context.command->id, context.db, arguments);
-    read.refused() ? context.reply.error(PoisonReads::kError) : commands::execute(context);
+    run_guarded_read(context, group);
   } catch (const std::exception& error) {  // a read has changed nothing except this reply
     context.reply.out().clear();
     context.reply.error(std::string("ERR ") + error.what());
@@ -175,7 +174,7 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
     if (step.keys.empty()) answer.keys = commands::known_scripts(context);
   }
   store.begin_read(context.clock_ms);
-  run_query(context, group_.poison().reads());
+  run_query(context, group_);
   if (store.end_read() && waiting.batch == 0) {
     waiting.batch = group_.want_entry(kNoSession);
     waiting.until_us = ~std::uint64_t{0};
