@@ -12,6 +12,7 @@ namespace {
 constexpr std::uint64_t kSamplesPerFreeMemory = 32;
 constexpr std::uint64_t kBytesPerSampleMin = std::uint64_t{256} << 10;
 constexpr std::uint64_t kBytesPerSampleMax = std::uint64_t{256} << 20;
+constexpr std::uint64_t kDataPerSampleMax = std::uint64_t{16} << 20;  // the limit may have been lowered
 constexpr std::uint64_t kBufferBytesMin = std::uint64_t{1} << 20;
 
 }  // namespace
@@ -60,9 +61,10 @@ void MachineMemory::divide() {
 
 void MachineMemory::note_growth(std::uint64_t bytes) {
   const std::uint64_t data = data_bytes();
-  const std::uint64_t change = new_bytes_ + excess(data, sampled_data_) + excess(sampled_data_, data);
-  if (change > std::clamp(process_.free_bytes() / kSamplesPerFreeMemory, kBytesPerSampleMin, kBytesPerSampleMax))
-    sample();
+  const std::uint64_t change = excess(data, sampled_data_) + excess(sampled_data_, data);
+  const std::uint64_t interval =
+      std::clamp(process_.free_bytes() / kSamplesPerFreeMemory, kBytesPerSampleMin, kBytesPerSampleMax);
+  if (change + new_bytes_ > interval || change > kDataPerSampleMax) sample();
   new_bytes_ += bytes;
 }
 

@@ -13,6 +13,19 @@ using commands::Command;
 using commands::CommandId;
 using commands::MemoryDemand;
 
+namespace {
+
+Group::Admission admit_and_reserve(ClientBudget& budget, Refusals& refusals, Session& session, const Command& command,
+                                   std::uint64_t bytes, std::uint64_t reply_bytes) {
+  if (bytes + reply_bytes <= ClientBudget::kSmallBytes) return Group::Admission::kPropose;
+  const Group::Admission admission = budget.admit_write(session, bytes, reply_bytes);
+  if (admission == Group::Admission::kRefuse) refusals.refuse(session, &command, ClientBudget::kRequestError);
+  if (admission == Group::Admission::kPropose) budget.reserve(session, bytes + reply_bytes);
+  return admission;
+}
+
+}  // namespace
+
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer,
                                  ClientBudget& budget)
     : host_(services.host),
@@ -117,11 +130,7 @@ Group::Admission MemoryAdmission::admit_transient(Session& session, const Comman
   if (session.proxy.session != nullptr && reply_bytes <= store::SessionTable::kReplyMax)
     reply_bytes *= 2;  // it is stored
   const std::uint64_t bytes = Pipeline::fits(size) ? 0 : size + size / 2 + kBytesPerArgument * arguments.size();
-  if (bytes + reply_bytes <= ClientBudget::kSmallBytes) return Group::Admission::kPropose;
-  const Group::Admission admission = budget_.admit_write(session, bytes, reply_bytes);
-  if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, ClientBudget::kRequestError);
-  if (admission == Group::Admission::kPropose) budget_.reserve(session, bytes + reply_bytes);
-  return admission;
+  return admit_and_reserve(budget_, refusals_, session, command, bytes, reply_bytes);
 }
 
 Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Command& command, Arguments arguments) {
@@ -129,16 +138,14 @@ Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Comm
   constexpr std::uint64_t kFetchedBytes = std::uint64_t{4} << 20;  // a guess, since the values are not here
   const std::size_t size = encoded_size({}, arguments) + session.transaction.commands.size();
   const std::uint64_t bytes = size > ClientBudget::kSmallBytes ? kCopiesOfRequest * size : 0;
-  // A request that takes locks must not wait for memory that the next owners of those locks have reserved.
-  const bool only_reads =
-      command.is(commands::kReadonly) && !command.is(commands::kBlocking) && command.range.first != 0;
-  if (bytes == 0 && !only_reads) return Group::Admission::kPropose;
-  const Group::Admission admission = bytes > group_.machine_memory().budget()
-                                         ? Group::Admission::kRefuse
-                                         : budget_.admit_write(session, bytes, only_reads ? kFetchedBytes : 0);
-  if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, ClientBudget::kRequestError);
-  if (admission == Group::Admission::kPropose && only_reads) budget_.reserve(session, bytes + kFetchedBytes);
-  return admission;
+  if (bytes > group_.machine_memory().budget()) {
+    refusals_.refuse(session, &command, ClientBudget::kRequestError);
+    return Group::Admission::kRefuse;
+  }
+  if (command.is(commands::kBlocking)) return Group::Admission::kPropose;  // it would keep its reservation
+  const bool fetches = command.is(commands::kReadonly) && command.range.first != 0;
+  return admit_and_reserve(budget_, refusals_, session, command, bytes,
+                           estimate(session, command, arguments) + (fetches ? kFetchedBytes : 0));
 }
 
 }  // namespace redraft::replica

@@ -100,7 +100,9 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
     demand = is_transaction ? session.transaction.demand : commands::memory_demand(command, arguments);
     admission = memory_.admit(session, command, arguments, demand);
   }
-  if (admission == Group::Admission::kPropose) admission = memory_.admit_transient(session, command, arguments, size);
+  // A commit was admitted before it took its locks, which it would lose by waiting.
+  if (admission == Group::Admission::kPropose && !is_commit)
+    admission = memory_.admit_transient(session, command, arguments, size);
   if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
   if (demand.open_ended == 0) {
     group_.grant_machine_memory();
