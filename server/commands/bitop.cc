@@ -157,6 +157,7 @@ void bitop(Context& context) {
     delete_key(context, to);
     return context.reply.integer(0);
   }
+  if (context.store.journal() != nullptr) context.need(*size);  // the old value is kept
   if (!claim_value(context, {context.db, to}, *size)) return;
   const TypeIfPresent before = type_if_present(context, {context.db, to});
   if (std::ranges::find(sources, to) == sources.end()) remove_key(context, to);

@@ -60,7 +60,7 @@ void incrbyfloat(Context& context) {
   const std::string_view key = context.argument(1);
   StringText text;
   if (!text.find_or_answer(context, key)) return;
-  const std::optional<long double> value = text.present() ? resp::parse_long_double(text.view()) : 0.0L;
+  const std::optional<long double> value = text.present() ? resp::parse_long_double(text.number_view()) : 0.0L;
   const std::optional<long double> increment = resp::parse_long_double(context.argument(2));
   if (!value || !increment) return context.reply.error(kNotAFloat);
   const long double sum = resp::add_extended(*value, *increment);

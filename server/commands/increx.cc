@@ -123,7 +123,7 @@ struct Floats {
   static constexpr std::string_view kEvent = "incrbyfloat";
 
   static std::optional<Number> parse(std::string_view text) { return resp::parse_long_double(text); }
-  static std::optional<Number> stored(StringText& text) { return text.present() ? parse(text.view()) : 0.0L; }
+  static std::optional<Number> stored(StringText& text) { return text.present() ? parse(text.number_view()) : 0.0L; }
   static bool is_infinite(Number number) { return std::isinf(number); }
   static bool add(Number a, Number b, Number& sum) { return std::isfinite(sum = resp::add_extended(a, b)); }
   static bool subtract(Number a, Number b, Number& rest) { return std::isfinite(rest = resp::add_extended(a, -b)); }

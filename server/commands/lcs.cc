@@ -81,6 +81,7 @@ void lcs(Context& context) {
   constexpr std::size_t kSizeMax = std::numeric_limits<std::uint32_t>::max() - 1;
   if (a.size() >= kSizeMax || b.size() >= kSizeMax) return context.reply.error("ERR String too long for LCS");
   const std::uint64_t limit = string_size_max(context);
+  context.need(a.size() + b.size());
   if (LongestCommonSubsequence::table_bytes(a.view(), b.view()) > limit) {
     return context.reply.error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
   }

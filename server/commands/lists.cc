@@ -192,6 +192,9 @@ void ltrim(Context& context) {
   context.reply.ok();
   if (list == nullptr) return;
   const Range kept = clip(*start, *stop, list->size());
+  constexpr std::uint64_t kJournaledElementBytes = 32;
+  if (context.store.journal() != nullptr && kept.count != 0)
+    context.need((list->size() - kept.count) * kJournaledElementBytes);
   changed(context, key);
   if (kept.count == 0) {
     // Taken out whole, so that trimming to nothing costs what DEL costs.

@@ -151,6 +151,7 @@ std::optional<std::string> look_up(Context& context, std::string_view pattern, s
   if (in_hash) return field_of(context, key, pattern.substr(arrow + 2));
   StringText text;
   if (!text.find(context, key) || !text.present()) return std::nullopt;
+  if (text.size() > store::Key::kInlineMax) context.need(2 * text.size());
   return std::string(text.view());
 }
 

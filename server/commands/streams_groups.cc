@@ -6,6 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/memory/nominal_size.h"
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/streams.h"
@@ -147,6 +148,7 @@ void xgroup_destroy(Context& context) {
   if (!find_group_stream(context, false, stream)) return;
   ConsumerGroup* const group = stream->find_group(context.argument(3));
   if (group == nullptr) return context.reply.integer(0);
+  if (context.store.journal() != nullptr) context.need(nominal_size(context, *stream));  // the journal copies it
   stream->destroy_group(*group, context.breather);
   context.reply.integer(1);
   context.notify(Event::kStream, "xgroup-destroy", key);

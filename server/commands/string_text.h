@@ -22,6 +22,8 @@ class StringText {
   [[nodiscard]] std::size_t size() const { return present() ? key_->string_size() : 0; }
   // An absent key is an empty text.
   [[nodiscard]] std::string_view view();
+  // Like `view`, but a text that is too long for a number is not copied, and gives an empty one.
+  [[nodiscard]] std::string_view number_view() { return size() <= 2 * store::Key::kInlineMax ? view() : ""; }
   // From `offset`, which lies inside, as far as the bytes lie in one piece: for going through long strings without a
   // copy.
   [[nodiscard]] std::string_view piece(std::size_t offset);

@@ -290,6 +290,11 @@ void List::insert(std::size_t index, std::string_view element) {
 }
 
 void List::erase(std::size_t index, std::size_t count) {
+  if (journaled && count > 1) {
+    // The journal gets a megabyte at a time, so that the elements are not in memory twice.
+    const std::size_t slice = (std::size_t{1} << 20) / (totals().bytes / size() + 1) + 1;
+    for (; count > slice; count -= slice, shared_.breathe()) erase(index, slice);
+  }
   if (journaled) remember_elements(index, count);
   report(&ValueObserver::list_erased, index, count);
   while (count > 0) {

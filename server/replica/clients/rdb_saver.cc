@@ -130,6 +130,7 @@ void RdbSaver::write_next_piece() {
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
   next.index = converting_->index;
   next.size = kDumpPieceSize;
+  next.memory_max = group_.machine_memory().budget();
   next.bytes = SharedBytes::copy_of(path());
   host_.submit(std::move(next));
 }

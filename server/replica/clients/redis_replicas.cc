@@ -276,6 +276,7 @@ void RedisReplicas::send_more(Replica& replica) {
     BulkRequest next{.kind = BulkRequest::Kind::kDump, .node = replica.session->id()};
     next.index = replica.snapshot;
     next.size = kPieceOfDump;
+    next.memory_max = group_.machine_memory().budget();
     next.dump_form = replica.functions_only ? SnapshotDump::Form::kFunctions : replica.form;
     host_.submit(std::move(next));
   }

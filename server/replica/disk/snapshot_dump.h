@@ -35,6 +35,10 @@ class SnapshotDump {
   [[nodiscard]] std::uint64_t percent() const {
     return (surveyed_ ? reader_->progress() : offset_) * 100 / reader_->key().size;
   }
+  // Returns the memory of the values that are being put together. Converting them takes twice as much again.
+  [[nodiscard]] std::uint64_t value_bytes() const {
+    return keys_.store() != nullptr ? keys_.store()->used_memory() : 0;
+  }
   // Returns true when all bytes have been returned.
   [[nodiscard]] bool ended() const { return ended_ && (form_ == Form::kOwn || file_.size() == 0); }
 

@@ -195,6 +195,10 @@ Status SnapshotFiles::dump(const BulkRequest& request, BulkDone& done) {
     if (!opened) return opened.error();
     dump = std::move(*opened);
   }
+  if (dump->value_bytes() > request.memory_max / 3) {
+    dumps_.erase(request.node);
+    return Error{ErrorCode::kUnsupported, "a value is too large to be converted in this node's free memory"};
+  }
   Result<std::string> bytes = dump->next(request.size);
   if (!bytes) return bytes.error();
   done.bytes = SharedBytes::copy_of(*bytes);

@@ -69,6 +69,7 @@ struct BulkRequest {
   std::uint64_t offset = 0;
   std::uint64_t size = 0;
   SnapshotDump::Form dump_form = SnapshotDump::Form::kRdbAlone;
+  std::uint64_t memory_max = ~std::uint64_t{0};  // for a dump
   snapshot::FileKey key = {};
   std::unique_ptr<store::Store> old_store = {};
   std::string command = {};

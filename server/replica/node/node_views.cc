@@ -128,7 +128,8 @@ local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
 }
 
 void NodeViews::add_usage(local::NodeView& view) {
-  view.process = node_.host().process();
+  node_.group().machine_memory().sample();  // so that the limits follow the figures that INFO shows
+  view.process = node_.group().machine_memory().process();
   view.clients = count_clients();
   if (node_.group().state().store() != nullptr) view_data(view);
   if (node_.group().raft() != nullptr) view_conditions(view);

@@ -1,16 +1,13 @@
 """A full memory costs an error, and never a node."""
 
-import contextlib
 import subprocess
 import unittest
 
-from cluster import ADMIN, Cluster, RedisServer, wait_for
-from faults.supervisor import Supervisor
-from memory.machines import (ELEMENT, MB, all_at_once, assert_alive, fill, fill_list, lacks_memory, machine,
-                             needs_small_process, peak, pipeline, small_cluster, transaction)
-from released.test_released import unpack_server
-from resp import Closed, Connection, command
+from cluster import ADMIN, SERVER, RedisServer, wait_for
+from memory.machines import (ELEMENT, MB, fill, fill_list, lacks_memory, machine, needs_small_process, peak, pipeline,
+                             small_cluster, transaction)
 from sessions.failures import raft_info
+from shards.routing import Movable
 from shards.sharded import ask
 
 ZADDS = "for i = 1, 20000 do redis.call('zadd', KEYS[1], i, i) end"
@@ -110,6 +107,28 @@ class Data(unittest.TestCase):
             cluster.wait_equal()
             self.assertIn("Dropping this node's old keys", follower.log_tail(100))
 
+    def test_nothing_copies_a_value_that_fills_the_machine(self):
+        def in_script(*words):
+            return ("EVAL", "return redis.call(unpack(ARGV))", 0, *words)
+        on_string = [("INCRBYFLOAT", "k", 1), ("INCREX", "k", "BYFLOAT", 1), ("LCS", "k", "k"), ("GETDEL", "k"),
+                     ("SORT", "names", "BY", "*"), in_script("BITOP", "NOT", "k", "k")]
+        with small_cluster(sizes=[384]) as (cluster, client):
+            pipeline(client, [("RPUSH", "names", "k"), ("SETRANGE", "k", 220 * MB, "x")])
+            self.assertEqual([words for words in on_string if not client.call(*words).is_error], [])
+            export = [SERVER, "--export", f"127.0.0.1:{cluster.nodes[0].port}", cluster.directory / "dump.rdb"]
+            self.assertEqual(subprocess.run(export, capture_output=True).returncode, 1)
+            self.assertEqual(client.ask("DEL", "k"), 1)
+            fill_list(client, "k", 220)
+            replies = pipeline(client, transaction(("LTRIM", "k", 0, 9), ("LRANGE", "k", 0, -1)))
+            self.assertEqual(replies[-1].plain(), [b"OK", [ELEMENT] * 10])
+
+    def test_a_slot_move_fits_both_machines(self):
+        with Movable(2, 1, environments=[machine(384)] * 2) as cluster, cluster.nodes[0].connect() as client:
+            key = cluster.new_key(0)
+            fill_list(client, key, 220)
+            cluster.move(key, 1)
+            self.assertEqual(ask(cluster.nodes[1], "LLEN", key), 22_000)
+
     def test_changes_during_a_snapshot_fit(self):
         with small_cluster("--snapshot-rate", "1mb", sizes=[512]) as (cluster, client):
             fill_list(client, "list", 300)
@@ -119,110 +138,3 @@ class Data(unittest.TestCase):
                 self.assertFalse(pipeline(client, requests)[0].is_error)
                 fill_list(client, "list", 300)
                 wait_for(lambda: client.ask("SAVE"), "end of the snapshot", 60)
-
-
-@needs_small_process
-class Upgrades(unittest.TestCase):
-    @contextlib.contextmanager
-    def old_cluster(self):
-        cluster = Cluster(3, ("--election-timeout", "2000"), [machine(512)] * 3)
-        self.commands = [node.command for node in cluster.nodes]
-        server = unpack_server("09372d40", cluster.directory)
-        for node in cluster.nodes:
-            node.command = [str(server), *node.command[1:]]
-        with cluster:
-            yield cluster
-            assert_alive(cluster.nodes)
-
-    def test_a_fuller_cluster_keeps_its_size(self):
-        with self.old_cluster() as cluster:
-            with cluster.connect() as client:
-                keys = fill(client, count=40_000)
-            for node, new in [*zip(cluster.nodes, self.commands)] * 2:
-                self.assertEqual(node.stop(), 0)
-                node.command = new
-                cluster.start()
-                with cluster.connect() as client:
-                    client.ask("DEL", *keys[:500])
-                    keys = keys[500:] + fill(client, count=500)
-                self.assertEqual(len(keys), 40_000)
-            with cluster.connect() as client:
-                self.assertLess(len(fill(client)), 4000)
-
-    def test_a_cluster_that_was_left_full_comes_back(self):
-        def write_until_dead():
-            with contextlib.suppress(AssertionError), cluster.connect(timeout=5) as client:
-                for _ in range(1000):
-                    keys.extend(fill(client, count=100))
-        keys = []
-        with self.old_cluster() as cluster:
-            with Supervisor(cluster.nodes) as supervisor:
-                wait_for(lambda: supervisor.statuses.total() >= 9 or write_until_dead(), "repeated deaths", 120)
-            for node, new in zip(cluster.nodes, self.commands):
-                node.kill()
-                node.command = new
-            cluster.start()
-            with cluster.connect() as client:
-                self.assertEqual(sum(client.ask("DEL", *keys[i::50]) for i in range(50)), len(keys))
-                self.assertEqual(len(fill(client, count=1000)), 1000)
-
-
-@needs_small_process
-class Replies(unittest.TestCase):
-    def test_a_write_whose_reply_does_not_fit_changes_nothing(self):
-        with small_cluster("--maxmemory", "256mb") as (cluster, client):
-            keys = fill(client, lambda key: ("SET", key, b"x" * MB), 230, 10)
-            gets = [("GET", keys[i % 230]) for i in range(400)]
-            with cluster.connect(protocol=3) as direct:
-                for connection in (client, direct):
-                    for requests in ([*gets, ("INCR", "n")], [("INCR", "n"), ("DEL", keys[0]), *gets], gets):
-                        self.assertTrue(lacks_memory(pipeline(connection, transaction(*requests))[-1]))
-            self.assertEqual(client.ask("DBSIZE"), 230)
-            cluster.wait_equal()
-
-    def test_only_the_leader_builds_a_large_reply(self):
-        with small_cluster("--maxmemory", "256mb") as (cluster, client):
-            fill_list(client, "q", 200)
-            elements, deleted = pipeline(client, transaction(("LRANGE", "q", 0, -1), ("DEL", "q")))[-1].value
-            self.assertEqual((len(elements.value), deleted.plain()), (20_000, 1))
-            cluster.wait_equal()
-            self.assertLess(max(map(peak, cluster.followers())), 330 * MB)
-
-
-@needs_small_process
-class Clients(unittest.TestCase):
-    def test_prompt_clients_take_turns(self):
-        read = ("LRANGE", "list", 0, -1)
-        with small_cluster("--maxmemory", "256mb") as (cluster, client):
-            fill_list(client, "list", 10)
-            fill_list(client, "rest", 194)
-            for port in (cluster.proxy.port, cluster.wait_leader().port, cluster.followers()[0].proxy_port):
-                for requests in ([read], transaction(("INCR", "n"), read)):
-                    sizes = all_at_once(port, 50, requests)
-                    self.assertEqual([size for size in sizes if not isinstance(size, int) or size < 10_000_000], [])
-            self.assertEqual(client.ask("GET", "n"), b"150")
-
-    def test_large_requests_take_turns(self):
-        with small_cluster(sizes=[256]) as (cluster, client):
-            fill_list(client, "rest", 80)
-            for port in (cluster.proxy.port, cluster.nodes[0].port):
-                self.assertEqual(set(all_at_once(port, 50, [("SET", "k", b"x" * 8 * MB)])), {5})
-                self.assertEqual(set(all_at_once(port, 50, transaction(*[("SET", "k", b"x" * 10_000)] * 500))), {2506})
-
-    def test_stalled_clients_are_closed_for_the_others(self):
-        name = b"n" * MB
-        hoards = [lambda i: [("LRANGE", "list", 0, -1)], lambda i: [("MULTI",), *[("GET", name)] * 10],
-                  lambda i: [("WATCH", b"%d %d" % (i, j) + name) for j in range(5)], lambda i: [("SUBSCRIBE", "news")]]
-        with small_cluster(sizes=[256]) as (cluster, client):
-            fill_list(client, "list", 20)
-            fill(client)
-            for hoard in hoards:
-                with contextlib.ExitStack() as stack:
-                    for i in range(10):
-                        stalled = stack.enter_context(Connection(cluster.nodes[0].port, timeout=0.1))
-                        with contextlib.suppress(OSError, Closed):
-                            stalled.send_raw(b"".join(command(*words) for words in hoard(i)))
-                    for _ in range(25):
-                        client.ask("PUBLISH", "news", name)
-                    self.assertEqual(len(client.ask("LRANGE", "list", 0, -1)), 2000)
-            self.assertGreater(int(client.info("stats")["evicted_clients"]), 0)

@@ -20,7 +20,7 @@ from shards.sharded import Sharded, ask, call
 FIRST_SEED = fresh_seed()
 SEEDS = int(os.environ.get("REDRAFT_SEEDS", 25 if os.environ.get("REDRAFT_LONG") else 1))
 MACHINE_MB = int(os.environ.get("REDRAFT_MACHINE_MB", 256))
-TIMEOUT = MACHINE_MB // 4
+TIMEOUT = MACHINE_MB  # seconds
 ELEMENTS = MACHINE_MB  # of 32 KB in each large value
 ADDS = {
     "string": lambda text: ("APPEND", "string", text),

@@ -276,6 +276,7 @@ ELSEWHERE = {
     "tests/system/membership/test_endpoints.py": "cluster-announce-ip",
     "tests/system/disasters/waiting_groups.py": "bootstrap",
     "tests/system/documents/test_index_memory.py": "search-memory-max",
+    "tests/system/memory/test_full.py": "data-memory-max",
     "tests/system/membership/test_bootstrap.py": "cluster-secret",
     "tests/system/membership/test_moving.py": "cluster-announce-port",
     "tests/system/membership/test_placement.py": "availability-zone leader-priority",

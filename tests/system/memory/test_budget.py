@@ -1,0 +1,69 @@
+"""Large requests and replies share one budget, and cost memory only on their client's node."""
+
+import contextlib
+import unittest
+
+from memory.machines import (MB, all_at_once, fill, fill_list, lacks_memory, needs_small_process, peak, pipeline,
+                             small_cluster, transaction)
+from resp import Closed, Connection, command
+
+
+@needs_small_process
+class Replies(unittest.TestCase):
+    def test_a_write_whose_reply_does_not_fit_changes_nothing(self):
+        with small_cluster("--maxmemory", "256mb") as (cluster, client):
+            keys = fill(client, lambda key: ("SET", key, b"x" * MB), 230, 10)
+            gets = [("GET", keys[i % 230]) for i in range(400)]
+            with cluster.connect(protocol=3) as direct:
+                for connection in (client, direct):
+                    for requests in ([*gets, ("INCR", "n")], [("INCR", "n"), ("DEL", keys[0]), *gets], gets):
+                        self.assertTrue(lacks_memory(pipeline(connection, transaction(*requests))[-1]))
+            self.assertEqual(client.ask("DBSIZE"), 230)
+            cluster.wait_equal()
+
+    def test_only_the_leader_builds_a_large_reply(self):
+        with small_cluster("--maxmemory", "256mb") as (cluster, client):
+            fill_list(client, "q", 200)
+            elements, deleted = pipeline(client, transaction(("LRANGE", "q", 0, -1), ("DEL", "q")))[-1].value
+            self.assertEqual((len(elements.value), deleted.plain()), (20_000, 1))
+            cluster.wait_equal()
+            self.assertLess(max(map(peak, cluster.followers())), 330 * MB)
+
+
+@needs_small_process
+class Clients(unittest.TestCase):
+    def test_prompt_clients_take_turns(self):
+        read = ("LRANGE", "list", 0, -1)
+        with small_cluster("--maxmemory", "256mb") as (cluster, client):
+            fill_list(client, "list", 10)
+            fill_list(client, "rest", 194)
+            for port in (cluster.proxy.port, cluster.wait_leader().port, cluster.followers()[0].proxy_port):
+                for requests in ([read], transaction(("INCR", "n"), read)):
+                    sizes = all_at_once(port, 50, requests)
+                    self.assertEqual([size for size in sizes if not isinstance(size, int) or size < 10_000_000], [])
+            self.assertEqual(client.ask("GET", "n"), b"150")
+
+    def test_large_requests_take_turns(self):
+        with small_cluster(sizes=[256]) as (cluster, client):
+            fill_list(client, "rest", 80)
+            for port in (cluster.proxy.port, cluster.nodes[0].port):
+                self.assertEqual(set(all_at_once(port, 50, [("SET", "k", b"x" * 8 * MB)])), {5})
+                self.assertEqual(set(all_at_once(port, 50, transaction(*[("SET", "k", b"x" * 10_000)] * 500))), {2506})
+
+    def test_stalled_clients_are_closed_for_the_others(self):
+        name = b"n" * MB
+        hoards = [lambda i: [("LRANGE", "list", 0, -1)], lambda i: [("MULTI",), *[("GET", name)] * 10],
+                  lambda i: [("WATCH", b"%d %d" % (i, j) + name) for j in range(5)], lambda i: [("SUBSCRIBE", "news")]]
+        with small_cluster(sizes=[256]) as (cluster, client):
+            fill_list(client, "list", 20)
+            fill(client)
+            for hoard in hoards:
+                with contextlib.ExitStack() as stack:
+                    for i in range(10):
+                        stalled = stack.enter_context(Connection(cluster.nodes[0].port, timeout=0.1))
+                        with contextlib.suppress(OSError, Closed):
+                            stalled.send_raw(b"".join(command(*words) for words in hoard(i)))
+                    for _ in range(25):
+                        client.ask("PUBLISH", "news", name)
+                    self.assertEqual(len(client.ask("LRANGE", "list", 0, -1)), 2000)
+            self.assertGreater(int(client.info("stats")["evicted_clients"]), 0)
