@@ -26,6 +26,10 @@ bool waits_for_node(const Session& session) {
          session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
 }
 
+std::size_t request_bytes(const Session& session) {
+  return session.input.size() + session.transaction.commands.size() + session.arena.size();
+}
+
 // A cross-shard request is not counted until the other shards have answered.
 bool is_in_flight(const Session& session, std::uint64_t request) {
   if (session.command_number < request) return session.held(Hold::kShards) || !session.held();
@@ -155,12 +159,21 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
   if (receiver_ == kNoSession) machine_.sample();
   const Slice slice(host_);
   for (std::size_t left = waiting_.size(); left > 0 && !slice.over(); --left, end_turns()) {
-    const Waiter first = waiting_.front();
+    auto next = waiting_.begin();
+    if (sessions_.find(next->session) != nullptr && turn_of(*next) == Turn::kNone) {
+      if (receiver_ != kNoSession || reserved_ != 0) return;
+      // The first one may be waiting for memory that the requests of later ones hold.
+      next = std::ranges::find_if(waiting_, [this](const Waiter& waiter) {
+        const Session* const holder = sessions_.find(waiter.session);
+        return holder != nullptr && request_bytes(*holder) > kSmallBytes && turn_of(waiter) == Turn::kGiven;
+      });
+      if (next == waiting_.end()) return;
+    }
+    const Waiter first = *next;
     Session* const session = sessions_.find(first.session);
-    const Turn turn = session != nullptr ? turn_of(first) : Turn::kGiven;
-    if (turn == Turn::kNone) return;
-    waiting_.pop_front();
-    progress_us_ = now_.monotonic_us;
+    const Turn turn = turn_of(first);
+    if (next == waiting_.begin()) progress_us_ = now_.monotonic_us;
+    waiting_.erase(next);
     if (session == nullptr) continue;
     if (first.receives) {
       receiver_ = first.session;

@@ -63,7 +63,7 @@ class SmallMachine(unittest.TestCase):
         def is_halted():
             with contextlib.suppress(OSError, Closed, RuntimeError), node.connect(timeout=5) as client:
                 while True:
-                    client.ask("SETRANGE", len(acknowledged), MB, "x")
+                    client.ask("SETRANGE", len(acknowledged), 16 * MB, "x")
                     acknowledged.append(len(acknowledged))
             return raft_info(node).get("raft_halted_waits_for") == "memory"
         acknowledged = []
