@@ -104,7 +104,7 @@ struct Values {
   std::uint64_t snapshot_rate = 33554432;        // limit in bytes per second for snapshots under load; 0: no limit
   std::uint64_t snapshot_tail_bytes = 67108864;  // log kept before a snapshot, for followers that were down briefly
   std::uint64_t snapshot_tail_entries = 10000;
-  std::uint64_t audit_interval_s = 600;        // the pause between two consistency checks; 0: no checks
+  std::uint64_t audit_interval_s = 600;               // the pause between two consistency checks; 0: no checks
   std::uint64_t data_memory_max = ~std::uint64_t{0};  // 0: no limit; all bits set: it follows the machine
   std::uint64_t client_memory_max = 67108864;  // limits the total of unparsed input, open batch and uncommitted bytes
 
