@@ -169,8 +169,9 @@ struct BudgetUse {
   Turn turn = Turn::kNone;
   std::uint32_t stalled_s = 0;
   std::uint64_t moved_bytes = 0;  // sent and received until a second ago
-  std::size_t name_bytes = 0;     // of its channels
+  std::size_t name_bytes = 0;     // of its channels and tracked prefixes
   std::size_t watched_bytes = 0;
+  std::size_t waiter_bytes = 0;               // what every node holds while its newest request blocks
   std::optional<resp::ReplyScanner> skipped;  // finds the end of a request that is too large
 };
 
@@ -335,14 +336,15 @@ class Session {
   [[nodiscard]] bool subscribed() const { return subscriptions != nullptr; }
   // Returns whether CLIENT CACHING was called, and resets that: it applies only to the next command or transaction.
   bool consume_caching() { return tracking != nullptr && std::exchange(tracking->caching, false); }
-  // What the connection holds: the figure of maxmemory-clients and of CLIENT LIST's tot-mem.
+  // Returns the connection's memory, as ClientBudget, maxmemory-clients and CLIENT LIST's tot-mem count it.
   [[nodiscard]] std::size_t memory() const {
     constexpr std::size_t kPerPrefix = sizeof(std::string_view) + sizeof(SessionId);
     const std::size_t prefixes = tracking != nullptr ? tracking->prefixes.size() : 0;
     return sizeof(Session) + input.capacity() + arena.capacity() + output_.capacity() + output_at_host +
            transaction.commands.capacity() + withheld_bytes + pending.size() * sizeof(Pending) +
            watched.size() * 3 * sizeof(Watched) + budget.watched_bytes + prefixes * kPerPrefix + budget.name_bytes +
-           parser.memory();
+           parser.memory() + name.size() + options.library_name.size() + options.library_version.size() +
+           (newest_request_may_block() ? budget.waiter_bytes : 0);
   }
 
   std::uint32_t db = 0;

@@ -12,13 +12,15 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::size_t kLargeHolderBytes = std::size_t{256} << 10;
-// A large holder has stalled if it moves less than this fraction of its memory in a second.
+constexpr std::size_t kSmallHolderBytes = std::size_t{8} << 10;
+// A holder has stalled if it moves less than this fraction of its memory in a second.
 constexpr std::uint64_t kProgressPerSecond = 32;
 constexpr std::uint32_t kStalledMax_s = 2;
 // How long the first waiter waits for memory that nobody frees. Stalled clients are closed before the longer time.
 constexpr std::uint64_t kShortPatience_us = 200'000;
 constexpr std::uint64_t kLongPatience_us = 5'000'000;
-constexpr std::uint64_t kEvictionInterval_us = 10'000;
+constexpr std::uint64_t kEvictionInterval_us = 1000;
+constexpr std::size_t kThrottledPerTurn = 32;
 
 // Returns true if the session's memory will be freed without any action of its client.
 bool waits_for_node(const Session& session) {
@@ -28,6 +30,13 @@ bool waits_for_node(const Session& session) {
 
 std::size_t request_bytes(const Session& session) {
   return session.input.size() + session.transaction.commands.size() + session.arena.size();
+}
+
+void free_empty_buffers(Session& session) {
+  if (session.input.empty()) session.input.reset();
+  for (std::string* const buffer : {&session.output(), &session.arena, &session.transaction.commands}) {
+    if (buffer->empty()) buffer->shrink_to_fit();
+  }
 }
 
 // A cross-shard request is not counted until the other shards have answered.
@@ -49,8 +58,25 @@ ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand&
       closer_(closer) {}
 
 void ClientBudget::connected(Session& session) {
+  machine_.note_growth(kSmallBytes);
   session.writer().set_gate(
       [this, &session](std::size_t size, std::size_t more) { return may_grow_reply(session, size, more); });
+}
+
+void ClientBudget::received(Session& session, std::size_t bytes) {
+  machine_.note_growth(3 * bytes);
+  if (machine_.free_budget() != 0 || group_.applying()) return;
+  host_.pause_reading(session);
+  throttled_.push_back(session.id());
+}
+
+void ClientBudget::resume_throttled() {
+  for (std::size_t left = std::min(throttled_.size(), kThrottledPerTurn); left > 0; --left) {
+    Session* const session = sessions_.find(throttled_.front());
+    throttled_.pop_front();
+    if (session != nullptr && !session->held(Hold::kBudget) && !session->held(Hold::kBackpressure))
+      host_.resume_reading(*session);
+  }
 }
 
 // ---- Admission
@@ -65,7 +91,8 @@ bool ClientBudget::passes(const Session& session, std::uint64_t bytes, std::uint
 
 // A read can run again. Any other reply or message cannot wait, so a refusal closes the client.
 bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std::size_t more) {
-  const bool is_running = running_.session == session.id();
+  const bool is_small = size < resp::Writer::kBlockBytes;
+  const bool is_running = running_.session == session.id() && !is_small;
   const std::size_t capacity = session.output().capacity();
   if (size > capacity && machine_.process().mappable_bytes != UINT64_MAX) {  // ulimit counts the whole new buffer
     more = std::max(size, 2 * capacity);
@@ -75,7 +102,8 @@ bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std:
   if (is_running && !group_.applying() && !session.pending.empty()) {
     if (!passes(session, more, machine_.budget() / 2)) return false;
   } else {
-    const std::uint64_t quarters = session.subscribed() || session.monitor ? 0 : 2;
+    std::uint64_t quarters = session.subscribed() || session.monitor ? 0 : 2;
+    if (is_small) quarters = 3;
     if (more > machine_.free_with_quarters(quarters)) machine_.sample();
     if (more > machine_.free_with_quarters(quarters)) return false;
   }
@@ -154,7 +182,12 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
 
 void ClientBudget::release(const std::function<void(Session&)>& resume) {
   end_turns();
-  if (machine_.free_with_quarters(2) == 0) evict_largest();
+  resume_throttled();
+  // Small requests and replies are not reported one by one, but there may be thousands of them.
+  const std::uint64_t traffic = statistics_.bytes_in.total + statistics_.bytes_out.total + host_.unsent_to_clients();
+  if (traffic - noted_traffic_ > kLargeHolderBytes)
+    machine_.note_growth(std::min(excess(traffic, std::exchange(noted_traffic_, traffic)), machine_.buffer_bytes()));
+  if (machine_.free_with_quarters(1) == 0) evict_largest();
   if (waiting_.empty()) return;
   if (receiver_ == kNoSession) machine_.sample();
   const Slice slice(host_);
@@ -189,19 +222,21 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
 
 // ---- Eviction
 
-void ClientBudget::tick() {
+void ClientBudget::tick(bool writes_wait) {
   if (!machine_.known()) return;
-  const bool is_short =
-      machine_.free_budget() == 0 || (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
+  const bool is_short = machine_.free_budget() == 0 || writes_wait ||
+                        (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
+  const bool is_half_used = machine_.free_budget() < machine_.budget() / 2;
   std::uint64_t held = 0;
   std::vector<Session*> stalled;
   sessions_.for_each([&](Session& session) {
+    if (is_half_used) free_empty_buffers(session);
     const std::size_t memory = session.memory();
     held += memory;
     const std::uint64_t total = session.traffic.bytes_in() + session.bytes_out;
     const bool moves = total - std::exchange(session.budget.moved_bytes, total) > memory / kProgressPerSecond;
-    const bool stalls =
-        (memory >= kLargeHolderBytes || session.id() == receiver_) && !moves && !waits_for_node(session);
+    const bool matters = memory >= (is_half_used ? kSmallHolderBytes : kLargeHolderBytes) || session.id() == receiver_;
+    const bool stalls = matters && !moves && !waits_for_node(session);
     session.budget.stalled_s = stalls ? session.budget.stalled_s + 1 : 0;
     if (is_short && session.budget.stalled_s >= kStalledMax_s && !session.no_evict) stalled.push_back(&session);
   });
@@ -220,21 +255,35 @@ void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
   std::uint64_t held = 0;
   for (Session* const session : stalled) {
     held += session->memory();
-    if (held > machine_.budget() / 8 || session->id() == receiver_) evict(*session);
+    const std::uint64_t allowed = machine_.budget() / (session->memory() < kLargeHolderBytes ? 2 : 8);
+    if (held > allowed || session->id() == receiver_) evict(*session);
   }
 }
 
-// The clients have used up their budget and half of the node's own memory.
+// The clients have used up their budget and a quarter of the node's own memory. If it is half even without their empty
+// buffers, the largest ones are closed. Small ones are spared unless they hold enough together to be the cause.
 void ClientBudget::evict_largest() {
   if (now_.monotonic_us < next_eviction_us_) return;
   next_eviction_us_ = now_.monotonic_us + kEvictionInterval_us;
-  machine_.sample();
-  Session* largest = nullptr;
+  std::vector<Session*> holders;
+  std::uint64_t held = 0;
   sessions_.for_each([&](Session& session) {
-    if (!session.evicted && session.memory() > (largest != nullptr ? largest->memory() : kLargeHolderBytes))
-      largest = &session;
+    free_empty_buffers(session);
+    if (session.evicted || (session.closing && session.unsent() == 0 && session.pending.empty())) return;
+    holders.push_back(&session);
+    held += session.memory();
   });
-  if (largest != nullptr && machine_.free_with_quarters(2) == 0) evict(*largest);
+  machine_.sample();
+  if (machine_.free_with_quarters(2) != 0) return;
+  std::ranges::stable_sort(holders, std::greater(), &Session::memory);
+  const std::uint64_t wanted = (machine_.free_with_quarters(3) == 0 ? 4 : 2) * machine_.buffer_bytes();
+  std::uint64_t freed = 0;
+  for (Session* const session : holders) {
+    const std::size_t memory = session->memory();
+    if (freed >= wanted || (memory < kLargeHolderBytes && held < freed + wanted)) return;
+    freed += memory;
+    evict(*session);
+  }
 }
 
 // Closer tells a proxy not to send the client's requests again, but that message would wait behind unread replies.

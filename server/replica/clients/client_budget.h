@@ -27,6 +27,10 @@ class ClientBudget {
   // Puts the session's replies under the budget.
   void connected(Session& session);
 
+  // Call it after a read of `bytes` from the session's socket. While the budget is used up, only a few clients are read
+  // in each event loop iteration, so that eviction keeps up with them.
+  void received(Session& session, std::size_t bytes);
+
   // The next three hold the session if they return kWait.
   // Decides whether a session that buffers `held` bytes of requests may receive `missing` more.
   [[nodiscard]] Admission admit_input(Session& session, std::uint64_t held, std::uint64_t missing);
@@ -47,9 +51,9 @@ class ClientBudget {
 
   // Calls `resume` for the sessions whose turn has come. Call it in each event loop iteration.
   void release(const std::function<void(Session&)>& resume);
-  // Call it once a second, after a sample.
-  void tick();
-  [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
+  // Call it once a second, after a sample. `writes_wait` means that writes wait for memory for their data.
+  void tick(bool writes_wait);
+  [[nodiscard]] std::size_t waiting() const { return waiting_.size() + throttled_.size(); }
 
  private:
   using Turn = BudgetUse::Turn;
@@ -71,6 +75,7 @@ class ClientBudget {
   [[nodiscard]] Admission wait(Session& session, const Waiter& waiter);
   [[nodiscard]] Turn turn_of(const Waiter& waiter) const;
   void end_turns();
+  void resume_throttled();
   void evict_stalled(std::vector<Session*>& stalled);
   void evict_largest();
   void evict(Session& session);
@@ -85,12 +90,14 @@ class ClientBudget {
   Closer& closer_;
 
   std::deque<Waiter> waiting_;
+  std::deque<SessionId> throttled_;
   std::deque<Reservation> reservations_;  // in the order of the log
   std::uint64_t reserved_ = 0;
   SessionId receiver_ = kNoSession;     // it has its turn for an incomplete request or transaction
   std::uint64_t received_request_ = 0;  // the number of its last request before that
   std::uint64_t progress_us_ = 0;       // when the first waiter became the first, or memory was last seen to drain
   std::size_t unsent_at_tick_ = 0;
+  std::uint64_t noted_traffic_ = 0;  // the bytes of requests and replies that have been reported as growth
   std::uint64_t next_eviction_us_ = 0;
 };
 

@@ -57,7 +57,7 @@ void ClientInput::received(Session& session, std::size_t size) {
   leader_wait_.input_arrived(session, size);
   session.traffic.received(size);
   statistics_.bytes_in.total += size;
-  if (size > kInputSpaceMin / 8) group_.machine_memory().note_growth(2 * size);
+  if (size > kInputSpaceMin / 8) budget_.received(session, size);
   session.active_ms = now_.monotonic_us / 1000;
   // Hundreds of megabytes may arrive in one event loop iteration, so yield to Raft as other long work does.
   if (session.input.size() > kInputKept) host_.pump();

@@ -143,6 +143,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] Redirects& redirects() { return redirects_; }
   [[nodiscard]] Proposer& proposer() { return proposer_; }
   [[nodiscard]] ClientBudget& budget() { return budget_; }
+  void tick_budget() { budget_.tick(memory_.any_waiting()); }
   [[nodiscard]] ForwardedChanges& forwarded_changes() { return forwarded_changes_; }
   [[nodiscard]] ProxiedClients& proxied() { return proxied_; }
   [[nodiscard]] RedisReplicas& redis_replicas() { return redis_replicas_; }
@@ -244,7 +245,8 @@ class ClientLayer final : public GroupClients {
   Sessions sessions_;
   Users users_{settings_, state_.users(), sessions_, state_.breather(),
                [this](Session& session) { closer_.close_deleted(session); }};
-  Pushes pushes_{sessions_, state_.breather(), [this](Session& session) { output_.report(session); }};
+  Pushes pushes_{sessions_, state_.breather(),
+                 [this](Session& session) { session.evicted ? host_.output_ready(session) : output_.report(session); }};
   Tracking tracking_{sessions_, pushes_, [this] { events_.observe_keys(); }};
 
   PubSub pubsub_{pushes_};

@@ -268,7 +268,8 @@ void Events::remember_read(Session& session, const commands::Command& command,
   store::Steps steps(group_.state().breather());
   for (const std::uint32_t position : positions) {
     steps.step();
-    tracking_.remember(session, arguments[position], settings_.values().tracking_table_max_keys);
+    tracking_.remember(session, arguments[position]);
+    tracking_.limit_keys(settings_.values().tracking_table_max_keys, group_.machine_memory().budget() / 4);
   }
 }
 

@@ -70,7 +70,7 @@ void Node::advance(Time now) {
   peers_.advance(now_);
   if (group_.raft() == nullptr) return;
   group_.machine_memory().sample();
-  clients_.budget().tick();
+  clients_.tick_budget();
   member_.bootstrap_again_if_lost();
   group_.set_stopping(phase_ == Phase::kStopping);
   peers_.send_status(group_.status());

@@ -44,8 +44,7 @@ std::uint32_t select_queued(const store::Store& store, std::span<const std::stri
 }
 
 // Without kMachineBudget: replaces the last queued command's reply, which starts at `start` and offset `begin`, with an
-// error if the transaction's whole reply, which starts at offset `first`, has grown too large. The command has still
-// run.
+// error if the transaction's reply, which starts at offset `first`, has grown too large. The command has still run.
 void legacy_bound_reply(commands::Context& context, std::size_t first, std::size_t begin,
                         resp::Writer::Deferred start) {
   if (context.has(Feature::kMachineBudget)) return;

@@ -17,7 +17,7 @@ namespace redraft::replica {
 // may be only partly written.
 class Pushes {
  public:
-  // `report` is called for each session that has received new output. All references must outlive this object.
+  // `report` is called for each session that has new output or is evicted. All references must outlive this object.
   Pushes(Sessions& sessions, store::Breather& breather, std::function<void(Session&)> report)
       : sessions_(sessions), steps_(breather), report_(std::move(report)) {}
 

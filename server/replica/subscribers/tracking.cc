@@ -8,6 +8,8 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::string_view kChannel = "__redis__:invalidate";
+constexpr std::size_t kBytesPerKey = 128;
+constexpr std::size_t kBytesPerItem = 48;
 
 // What a session's tracking means for the one that gets its invalidations.
 void write_invalidation(resp::Writer& writer, bool as_message, std::span<const std::string_view> keys) {
@@ -47,12 +49,14 @@ void Tracking::enable(Session& session, TrackingState options) {
     if (at != sessions.end() && *at == session.id()) continue;
     sessions.insert(at, session.id());
     state.prefixes.emplace_back(found->first);
+    session.budget.name_bytes += prefix.size();
   }
   std::ranges::sort(state.prefixes);
 }
 
 void Tracking::drop_prefixes(Session& session) {
   for (const std::string_view prefix : std::exchange(session.tracking->prefixes, {})) {
+    session.budget.name_bytes -= prefix.size();
     const auto found = prefixes_.find(prefix);
     std::vector<std::uint64_t>& sessions = found->second.sessions;
     sessions.erase(std::ranges::lower_bound(sessions, session.id()));
@@ -70,20 +74,22 @@ void Tracking::disable(Session& session) {
   session.tracking.reset();
   if (--trackers_ > 0) return;
   keys_.clear();
-  items_ = 0;
+  items_ = key_bytes_ = 0;
   any_changed_();
 }
 
-void Tracking::remember(Session& session, std::string_view key, std::uint64_t keys_max) {
+void Tracking::remember(Session& session, std::string_view key) {
   auto found = keys_.find(key);
-  if (found == keys_.end()) found = keys_.emplace(key, std::set<std::uint64_t>()).first;
+  if (found == keys_.end()) {
+    found = keys_.emplace(key, std::set<std::uint64_t>()).first;
+    key_bytes_ += kBytesPerKey + key.size();
+  }
   if (found->second.insert(session.id()).second) ++items_;
-  limit_keys(keys_max);
 }
 
 // Round and round through the names, so that no key stays for ever.
-void Tracking::limit_keys(std::uint64_t keys_max) {
-  while (keys_max != 0 && keys_.size() > keys_max) {
+void Tracking::limit_keys(std::uint64_t keys_max, std::uint64_t bytes_max) {
+  while ((keys_max != 0 && keys_.size() > keys_max) || key_bytes_ + items_ * kBytesPerItem > bytes_max) {
     auto next = keys_.upper_bound(evict_after_);
     if (next == keys_.end()) next = keys_.begin();
     evict_after_ = next->first;
@@ -111,6 +117,7 @@ void Tracking::invalidate_readers(std::string_view key, std::uint64_t by) {
   const std::string name = found->first;
   keys_.erase(found);
   items_ -= told.size();
+  key_bytes_ -= kBytesPerKey + name.size();
   const std::string_view one = name;
   for (const std::uint64_t id : told) {
     Session* session = sessions_.find(id);
@@ -147,7 +154,7 @@ void Tracking::invalidate(Session& session, std::span<const std::string_view> ke
 
 void Tracking::forget_everything() {
   keys_.clear();
-  items_ = 0;
+  items_ = key_bytes_ = 0;
   for (const std::string& prefix : std::exchange(due_, {})) prefixes_.at(prefix).changed.clear();
   sessions_.for_each([this](Session& session) {
     if (session.tracking != nullptr) invalidate(session, {});

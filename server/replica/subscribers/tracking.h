@@ -32,11 +32,10 @@ class Tracking {
   // One branch for those who pay nothing: somebody tracks.
   [[nodiscard]] bool any() const { return trackers_ > 0; }
 
-  // That session has just read the key. At most `keys_max` keys are remembered (0: any number); past that some client
-  // is told early that a key has changed.
-  void remember(Session& session, std::string_view key, std::uint64_t keys_max);
-  // Invalidates keys until at most `keys_max` are remembered. 0 means no limit.
-  void limit_keys(std::uint64_t keys_max);
+  // That session has just read the key.
+  void remember(Session& session, std::string_view key);
+  // Invalidates keys until at most `keys_max` are remembered (0: any number), in at most `bytes_max` of memory.
+  void limit_keys(std::uint64_t keys_max, std::uint64_t bytes_max = UINT64_MAX);
   // The key has changed, by a command of `by` (0: none of this node's sessions).
   void changed(std::string_view key, std::uint64_t by);
   // Everything may have changed.
@@ -64,6 +63,7 @@ class Tracking {
   std::uint64_t trackers_ = 0;
   std::map<std::string, std::set<std::uint64_t>, std::less<>> keys_;  // the sessions that were told it
   std::size_t items_ = 0;
+  std::size_t key_bytes_ = 0;
   std::string evict_after_;  // the next key to be forgotten comes after this
   std::map<std::string, Prefix, std::less<>> prefixes_;
   std::map<std::size_t, std::size_t> prefix_lengths_;  // how many have each: a key is looked up once for each length

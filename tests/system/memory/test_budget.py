@@ -3,6 +3,7 @@
 import contextlib
 import unittest
 
+from cluster import wait_for
 from memory.machines import (MB, all_at_once, fill, fill_list, lacks_memory, needs_small_process, peak, pipeline,
                              small_cluster, transaction)
 from resp import Closed, Connection, command
@@ -67,3 +68,10 @@ class Clients(unittest.TestCase):
                         client.ask("PUBLISH", "news", name)
                     self.assertEqual(len(client.ask("LRANGE", "list", 0, -1)), 2000)
             self.assertGreater(int(client.info("stats")["evicted_clients"]), 0)
+
+    def test_a_stalled_client_does_not_keep_the_memory_of_the_data(self):
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as stalled:
+            fill_list(client, "list", 170)
+            stalled.send_raw(command("LRANGE", "list", 0, -1))
+            wait_for(lambda: peak(cluster.nodes[0]) > 340 * MB, "reply")
+            self.assertEqual(client.ask("SETRANGE", "k", 150 * MB, "x"), 150 * MB + 1)

@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import BUILD, StandaloneProxy, fresh_seed, wait_for
 from memory.machines import KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, transaction
+from resp import Closed
 from sessions.failures import raft_info
 from shards.sharded import Sharded, ask, call
 
@@ -68,11 +69,16 @@ def run_client(rng, proxy, generated, requests):
     popped = doubtful = 0
     with proxy.connect(timeout=TIMEOUT, protocol=rng.choice([2, 3])) as client:
         for _ in range(requests):
-            if rng.random() < 0.6:
-                client.call(*choose())
-                continue
             queued = [("LPOP", "tickets"), *[rng.choice(LARGEST)] * rng.choice([1, 1, 1, 3, 30])]
-            reply = pipeline(client, transaction(*rng.sample(queued, len(queued))))[-1]
+            batch = [choose()] if rng.random() < 0.6 else transaction(*rng.sample(queued, len(queued)))
+            try:
+                reply = pipeline(client, batch)[-1]
+            except Closed:
+                if MACHINE_MB <= 256:
+                    raise
+                return popped, doubtful + 1  # a crash cuts a reply above 64 MiB (docs/reference/clients.md)
+            if len(batch) == 1:
+                continue
             assert b"-OOM " not in reply.raw[1:], "a transaction has run without one of its commands"
             popped += not reply.is_error
             doubtful += reply.raw.startswith(b"-INDOUBT")
@@ -134,9 +140,12 @@ class GeneratedLoad(unittest.TestCase):
             for group in cluster.groups:
                 wait_for(lambda: assert_alive(group) or have_equal_data(group), "equal data", TIMEOUT, 0.2)
             self.assertIn(1000 - client.ask("LLEN", "tickets"), range(popped, popped + doubtful + 1), f"seed {seed}")
+        for node in cluster.nodes:
+            self.assertNotRegex(node.log.read_text(errors="replace"), "Evicting client|this node lacks memory")
         if "REDRAFT_SEEDS" in os.environ:
-            print(f"seed {seed}, {clients} clients, peaks in MB:", *(peak(node) // MB for node in cluster.nodes),
-                  file=sys.stderr)
+            limit = int(raft_info(cluster.nodes[0])["raft_data_memory_max"]) // MB
+            print(f"seed {seed}, {clients} clients, limit {limit} MB, peaks in MB:",
+                  *(peak(node) // MB for node in cluster.nodes), file=sys.stderr)
 
     def test_one_shard(self):
         self.check(1, 0)

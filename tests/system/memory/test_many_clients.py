@@ -1,0 +1,86 @@
+"""Thousands of clients that each hold little memory share the budget too."""
+
+import contextlib
+import resource
+import socket
+import unittest
+
+from cluster import Cluster, wait_for
+from memory.machines import ELEMENT, assert_alive, fill, lacks_memory, machine, needs_small_process, pipeline
+from resp import Connection, command
+from sessions.failures import raft_info
+
+
+def names(client, count):
+    return [b"%d %d " % (client, number) + ELEMENT for number in range(count)]
+
+
+@needs_small_process
+class ManyClients(unittest.TestCase):
+    def setUp(self):
+        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        if hard < 10_000:
+            self.skipTest("too few file descriptors")
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        self.node, = self.enterContext(Cluster(1, environments=[machine(256)])).nodes
+        self.addCleanup(assert_alive, [self.node])
+        self.client = self.enterContext(self.node.connect())
+        self.client.ask("SET", "value", ELEMENT)
+        self.client.ask("DEL", *fill(self.client)[:500])
+
+    def stall(self, count, requests, cut=None):
+        """Opens connections that send the requests and never read. Small segments keep the kernel's buffers small."""
+        for number in range(count):
+            stalled = self.enterContext(socket.socket())
+            stalled.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            stalled.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+            stalled.settimeout(30)
+            stalled.connect(("127.0.0.1", self.node.port))
+            with contextlib.suppress(ConnectionError):
+                stalled.sendall(b"".join(command(*words) for words in requests(number))[:cut])
+        self.assertEqual(self.client.ask("GET", "value"), ELEMENT)
+        reply = self.client.call("SET", "other", 1)
+        self.assertTrue(lacks_memory(reply) or not reply.is_error, reply)
+        with self.node.connect() as last:
+            wait_for(lambda: raft_info(self.node)["raft_clients_waiting_for_memory"] == "0", "end of the input")
+            self.assertEqual(last.ask("GET", "value"), ELEMENT)
+
+    def test_unread_replies(self):
+        self.stall(3000, lambda _: [("GET", "value")] * 600)
+
+    def test_incomplete_requests(self):
+        self.stall(8000, lambda _: [("ECHO", ELEMENT * 3)], cut=-10)
+
+    def test_open_transactions(self):
+        self.stall(5000, lambda _: [("MULTI",), *[("GET", ELEMENT)] * 3])
+
+    def test_watched_keys(self):
+        self.stall(3000, lambda client: [("WATCH", *names(client, 3))])
+
+    def test_channels(self):
+        self.stall(3000, lambda client: [("SUBSCRIBE", *names(client, 3))])
+
+    def test_blocked_commands(self):
+        self.stall(3000, lambda client: [("BLPOP", *names(client, 3), 0)])
+
+    def test_names(self):
+        self.stall(3000, lambda _: [("CLIENT", "SETNAME", ELEMENT * 3), ("CLIENT", "SETINFO", "LIB-NAME", ELEMENT * 3)])
+
+    def test_tracked_prefixes(self):
+        self.stall(3000, lambda client: [("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", p) for p in names(client, 6)])
+
+    def test_one_message_for_all(self):
+        self.stall(4000, lambda _: [("SUBSCRIBE", "news")])
+        for _ in range(5):
+            self.client.ask("PUBLISH", "news", ELEMENT * 5)
+
+    def test_tracked_keys_are_invalidated_early(self):
+        self.client.ask("CLIENT", "TRACKING", "ON")
+        for batch in range(200):
+            pipeline(self.client, [("GET", name) for name in names(batch, 100)])
+        self.assertIn(int(self.client.info("stats")["tracking_total_keys"]), range(500, 5000))
+
+    def test_idle_clients_lose_only_their_buffers(self):
+        for _ in range(5000):
+            self.enterContext(Connection(self.node.port)).ask("ECHO", ELEMENT * 3)
+        self.assertEqual(self.client.info("stats")["evicted_clients"], "0")
