@@ -49,6 +49,11 @@ void LeaderConnection::on_data(std::string_view bytes) {
   trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   try {
+    // One read of a link can end thousands of handshakes or requests, and each of those copies some state.
+    if (upstream_.lacks_memory && !upstream_.may_serve(proxied_.held())) {
+      leader_->read(false);
+      return client_.give_up(Upstream::kLacksMemory);
+    }
     proxied_.set_client_unread(client_.unread());
     proxied_.set_lacks_memory(upstream_.lacks_memory);
     proxied_.from_leader(bytes);

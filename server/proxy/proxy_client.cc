@@ -1,5 +1,6 @@
 #include "server/proxy/proxy_client.h"
 
+#include <algorithm>
 #include <exception>
 #include <utility>
 
@@ -28,7 +29,14 @@ ProxyClient::ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket
       began_ms_(upstream.host.now_ms()) {
   client_->set_owner(*this);
   own_.start();
+  ++upstream_.clients;
   schedule();
+}
+
+ProxyClient::~ProxyClient() {
+  --upstream_.clients;
+  upstream_.held -= held_;
+  upstream_.unchecked_bytes += held_;
 }
 
 void ProxyClient::begin_with(std::string_view input, bool half_closed) {
@@ -40,6 +48,7 @@ void ProxyClient::begin_with(std::string_view input, bool half_closed) {
 
 void ProxyClient::on_data(std::string_view bytes) {
   schedule();
+  set_held(held_ + bytes.size());
   if (done_ || stopped_) return;
   const std::uint64_t now_ms = upstream_.host.now_ms();
   own_.proxied().set_time(now_ms);
@@ -156,17 +165,24 @@ void ProxyClient::exchange() {
     client_->read(takes_requests());
   }
   if (was_unread && !unread()) schedule();
-  std::size_t held = router_ ? router_->held() : 0;
-  for_each_leader([&held](LeaderConnection& leader) {
+  std::size_t held = client_->unsent() + (router_ ? router_->held() : 0);
+  for_each_leader([&](LeaderConnection& leader) {
     leader.update_stream();
+    if (upstream_.lacks_memory) leader.proxied().free_empty_buffers();
     held += leader.proxied().held();
   });
+  if (upstream_.lacks_memory && to_client().empty()) to_client().shrink_to_fit();
+  set_held(held);
+}
+
+void ProxyClient::set_held(std::size_t bytes) {
   ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
-  upstream_.unchecked_bytes += held - std::min(held, held_);
-  upstream_.held += held - std::exchange(held_, held);
-  if (upstream_.unchecked_bytes < Upstream::kBytesPerCheck) return;
-  upstream_.check_memory();
-  if (held > std::max(upstream_.host.free_memory(false), kUnansweredMin)) give_up("its buffers exceed the free memory");
+  const std::size_t growth = bytes - std::min(bytes, held_);
+  upstream_.held += bytes - std::exchange(held_, bytes);
+  upstream_.note_change(growth);
+  if (!upstream_.lacks_memory) return;
+  const std::uint64_t bytes_max = client_->unsent() + std::max(upstream_.host.free_memory(false), kUnansweredMin);
+  if ((growth != 0 && bytes > bytes_max) || !upstream_.may_serve(bytes)) give_up(Upstream::kLacksMemory);
 }
 
 // Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.

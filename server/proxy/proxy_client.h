@@ -18,7 +18,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
                           private ShardConnections::Sockets {
  public:
   ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin, Upstream& upstream);
-  ~ProxyClient() override { upstream_.held -= held_; }
+  ~ProxyClient() override;
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
@@ -58,6 +58,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void route_if_sharded();
   void hang_up();
   void exchange();
+  void set_held(std::size_t bytes);
   [[nodiscard]] bool takes_requests() const;
   [[nodiscard]] bool over() const { return router_ ? router_->over() : own_.proxied().over(); }
   [[nodiscard]] std::string& to_client() { return router_ ? router_->to_client() : own_.proxied().to_client(); }

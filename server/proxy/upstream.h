@@ -1,9 +1,11 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/proxy/host.h"
@@ -52,16 +54,34 @@ struct Upstream {
   };
   std::optional<Dismissal> dismissal = {};
 
+  std::size_t clients = 0;
   std::size_t held = 0;             // bytes buffered by all clients
-  std::size_t unchecked_bytes = 0;  // by which their buffers have grown since `lacks_memory` was determined
+  std::size_t unchecked_bytes = 0;  // by which their buffers have changed since `lacks_memory` was determined
   bool lacks_memory = false;
 
   [[nodiscard]] bool is_standalone() const { return links.credentials().is_standalone(); }
 
   static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
+  static constexpr std::size_t kHarmlessBytes = 4096;  // per client
+  static constexpr std::string_view kLacksMemory = "its buffers exceed the free memory";
   void check_memory() {
     unchecked_bytes = 0;
-    lacks_memory = held >= host.free_memory(true) / 4;  // a buffer is copied when it grows and when it is passed on
+    // A buffer is copied when it grows and when it is passed on. Each client also keeps some empty ones.
+    lacks_memory = held + clients * kHarmlessBytes >= host.free_memory(true) / 4;
+  }
+  void note_change(std::size_t bytes) {
+    unchecked_bytes += bytes;
+    if (unchecked_bytes >= (lacks_memory ? kBytesPerCheck / 8 : kBytesPerCheck)) check_memory();
+  }
+  // Call it while memory is lacking, before each step for a client that holds `bytes`. Returns false if no memory is
+  // left, and that client is among the causes.
+  [[nodiscard]] bool may_serve(std::size_t bytes) {
+    constexpr std::size_t kCopiedPerStep = std::size_t{32} << 10;
+    constexpr std::size_t kManyClients = 256;  // their names and subscriptions matter, which `held` does not count
+    if (bytes <= kHarmlessBytes) return true;
+    note_change(std::min(bytes, kCopiedPerStep));
+    const bool is_cause = (held > kBytesPerCheck || clients > kManyClients) && bytes >= held / clients / 2;
+    return !is_cause || host.free_memory(false) != 0;
   }
 };
 

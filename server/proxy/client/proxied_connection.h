@@ -76,6 +76,10 @@ class ProxiedConnection {
     return requests_.size() + stream_.output.size() + to_client_.size() + stream_.partial.size() + sent_.memory() +
            answered_.memory();
   }
+  void free_empty_buffers() {
+    if (requests_.size() == 0) requests_.shrink_to_fit();
+    if (stream_.output.empty()) stream_.output.shrink_to_fit();
+  }
   // Returns true if the client's connection must be closed once `to_client` has been written.
   [[nodiscard]] bool over() const { return over_; }
 

@@ -39,6 +39,7 @@ class RequestBuffer {
     answered_ = 0;
     if (bytes_.empty() && bytes_.capacity() > kKeptMax) bytes_.shrink_to_fit();
   }
+  void shrink_to_fit() { bytes_.shrink_to_fit(); }
 
  private:
   static constexpr std::size_t kKeptMax = std::size_t{64} << 10;
