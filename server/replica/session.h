@@ -171,7 +171,6 @@ struct BudgetUse {
   std::uint64_t moved_bytes = 0;  // sent and received until a second ago
   std::size_t name_bytes = 0;     // of its channels and tracked prefixes
   std::size_t watched_bytes = 0;
-  std::size_t waiter_bytes = 0;               // what every node holds while its newest request blocks
   std::optional<resp::ReplyScanner> skipped;  // finds the end of a request that is too large
 };
 
@@ -343,8 +342,7 @@ class Session {
     return sizeof(Session) + input.capacity() + arena.capacity() + output_.capacity() + output_at_host +
            transaction.commands.capacity() + withheld_bytes + pending.size() * sizeof(Pending) +
            watched.size() * 3 * sizeof(Watched) + budget.watched_bytes + prefixes * kPerPrefix + budget.name_bytes +
-           parser.memory() + name.size() + options.library_name.size() + options.library_version.size() +
-           (newest_request_may_block() ? budget.waiter_bytes : 0);
+           parser.memory() + name.size() + options.library_name.size() + options.library_version.size();
   }
 
   std::uint32_t db = 0;

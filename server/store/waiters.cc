@@ -15,6 +15,7 @@ void Waiters::add(Waiter waiter) {
     steps.step();
     by_key_[{waiter.db, key}].insert(position);
   }
+  memory_ += memory_of(waiter.arguments);
   waiting_.emplace(position, std::move(waiter));
 }
 
@@ -31,6 +32,7 @@ bool Waiters::remove(const WaiterId& id) {
     if (place->second.empty()) by_key_.erase(place);
   }
   if (waiter->second.on_every_change) --on_every_change_;
+  memory_ -= memory_of(waiter->second.arguments);
   waiting_.erase(waiter);
   by_id_.erase(found);
   return true;
@@ -42,7 +44,7 @@ void Waiters::clear() {
   by_key_.clear();
   ready_.clear();
   marked_.clear();
-  on_every_change_ = 0;
+  on_every_change_ = memory_ = 0;
 }
 
 void Waiters::mark_ready(std::uint32_t db, std::string_view key) {

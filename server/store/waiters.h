@@ -57,6 +57,13 @@ class Waiters {
   [[nodiscard]] bool any_on_every_change() const { return on_every_change_ > 0; }
   [[nodiscard]] std::size_t size() const { return waiting_.size(); }
   [[nodiscard]] std::size_t key_count() const { return by_key_.size(); }
+  [[nodiscard]] std::size_t memory() const { return memory_; }
+  // A waiter holds each of its keys three times.
+  [[nodiscard]] static std::size_t memory_of(const auto& arguments) {
+    std::size_t bytes = 0;
+    for (const std::string_view argument : arguments) bytes += 3 * (argument.size() + 64);
+    return bytes;
+  }
   // Keys that the entry being applied has changed, in the order in which they became ready; whoever applies serves
   // their waiters before the entry ends. Transient: empty between entries, so in neither snapshot nor digest. Keeps
   // only keys that somebody waits for, and each once until it is taken.
@@ -86,6 +93,7 @@ class Waiters {
   std::set<Place, std::less<>> marked_;  // what `ready_` holds
   std::uint64_t last_position_ = 0;
   std::size_t on_every_change_ = 0;  // of those who wait
+  std::size_t memory_ = 0;
   Breather* breather_ = nullptr;
 };
 

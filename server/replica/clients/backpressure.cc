@@ -35,7 +35,8 @@ bool Backpressure::hold_slow_reader(Session& session) {
   const Values& values = settings_.values();
   if (const std::uint64_t limit = std::max(values.output_normal.hard_bytes, values.output_normal.soft_bytes)) {
     if (unsent <= limit + std::min(kPastLimitMax, ~limit)) return false;
-  } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max) {
+  } else if (unsent <= kUnsentMax && host_.unsent_to_clients() <= values.client_memory_max &&
+             group_.machine_memory().free_budget() > group_.machine_memory().budget() / 2) {
     return false;
   }
   session.hold(Hold::kSlowReader);

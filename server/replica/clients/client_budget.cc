@@ -24,8 +24,8 @@ constexpr std::size_t kThrottledPerTurn = 32;
 
 // Returns true if the session's memory will be freed without any action of its client.
 bool waits_for_node(const Session& session) {
-  return session.unsent() <= Session::kUnsentMin && !session.idle() && !session.waits() &&
-         session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
+  return session.unsent() <= Session::kUnsentMin && session.output_at_host == 0 && !session.idle() &&
+         !session.waits() && session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
 }
 
 std::size_t request_bytes(const Session& session) {
@@ -65,7 +65,7 @@ void ClientBudget::connected(Session& session) {
 
 void ClientBudget::received(Session& session, std::size_t bytes) {
   machine_.note_growth(3 * bytes);
-  if (machine_.free_budget() != 0 || group_.applying()) return;
+  if (machine_.free_budget() != 0 || group_.applying() || session.address().on_link) return;
   host_.pause_reading(session);
   throttled_.push_back(session.id());
 }
@@ -91,7 +91,7 @@ bool ClientBudget::passes(const Session& session, std::uint64_t bytes, std::uint
 
 // A read can run again. Any other reply or message cannot wait, so a refusal closes the client.
 bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std::size_t more) {
-  const bool is_small = size < resp::Writer::kBlockBytes;
+  const bool is_small = size < Session::kUnsentMin + kSmallBytes;  // Backpressure then holds the next request
   const bool is_running = running_.session == session.id() && !is_small;
   const std::size_t capacity = session.output().capacity();
   if (size > capacity && machine_.process().mappable_bytes != UINT64_MAX) {  // ulimit counts the whole new buffer
@@ -205,7 +205,7 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
     const Waiter first = *next;
     Session* const session = sessions_.find(first.session);
     const Turn turn = turn_of(first);
-    if (next == waiting_.begin()) progress_us_ = now_.monotonic_us;
+    if (next == waiting_.begin() && turn != Turn::kLastTry) progress_us_ = now_.monotonic_us;
     waiting_.erase(next);
     if (session == nullptr) continue;
     if (first.receives) {
@@ -255,7 +255,8 @@ void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
   std::uint64_t held = 0;
   for (Session* const session : stalled) {
     held += session->memory();
-    const std::uint64_t allowed = machine_.budget() / (session->memory() < kLargeHolderBytes ? 2 : 8);
+    const bool is_spared = session->memory() < kLargeHolderBytes && machine_.free_with_quarters(1) != 0;
+    const std::uint64_t allowed = machine_.budget() / (is_spared ? 2 : 8);
     if (held > allowed || session->id() == receiver_) evict(*session);
   }
 }

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kFreeBeforeEvicting = 4096;  // elements per slice, which takes about a millisecond
 constexpr int kFreeSlicesMax = 8;
+constexpr std::uint64_t kSmallWriteBytes = 4096;
 // An upper bound on the memory that empty databases use. A limit below it leaves no space for any key.
 constexpr std::uint64_t kEmptyBytes = 1024;
 
@@ -117,7 +118,8 @@ MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t
   const bool will_free = store.garbage() != 0 || (eviction_.evicts() && eviction_is_suspended());
   if (will_free && eviction_.over(store, wanted)) return Admission::kWait;
   if (bytes != 0 && exceeds_data_limit(bytes)) return store.garbage() != 0 ? Admission::kWait : Admission::kRefuse;
-  if (machine_.is_automatic() && bytes > machine_.free_with_quarters(1)) {  // clients or a snapshot hold the memory
+  // Clients or a snapshot may hold the memory. A small write waits only while ClientBudget closes clients at once.
+  if (machine_.is_automatic() && bytes > machine_.free_with_quarters(bytes < kSmallWriteBytes ? 2 : 1)) {
     machine_.sample();
     return Admission::kWait;
   }

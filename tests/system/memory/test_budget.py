@@ -74,4 +74,4 @@ class Clients(unittest.TestCase):
             fill_list(client, "list", 170)
             stalled.send_raw(command("LRANGE", "list", 0, -1))
             wait_for(lambda: peak(cluster.nodes[0]) > 340 * MB, "reply")
-            self.assertEqual(client.ask("SETRANGE", "k", 150 * MB, "x"), 150 * MB + 1)
+            self.assertEqual(len(fill(client, count=15_000)), 15_000)

@@ -3,10 +3,11 @@
 import contextlib
 import resource
 import socket
+import subprocess
 import unittest
 
-from cluster import Cluster, wait_for
-from memory.machines import ELEMENT, assert_alive, fill, lacks_memory, machine, needs_small_process, pipeline
+from cluster import wait_for
+from memory.machines import ELEMENT, fill, lacks_memory, needs_small_process, pipeline, small_cluster
 from resp import Connection, command
 from sessions.failures import raft_info
 
@@ -22,11 +23,14 @@ class ManyClients(unittest.TestCase):
         if hard < 10_000:
             self.skipTest("too few file descriptors")
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        self.node, = self.enterContext(Cluster(1, environments=[machine(256)])).nodes
-        self.addCleanup(assert_alive, [self.node])
+        self.cluster, _ = self.enterContext(small_cluster(sizes=[256]))
+        self.node, = self.cluster.nodes
         self.client = self.enterContext(self.node.connect())
         self.client.ask("SET", "value", ELEMENT)
         self.client.ask("DEL", *fill(self.client)[:500])
+
+    def port(self):
+        return self.node.port
 
     def stall(self, count, requests, cut=None):
         """Opens connections that send the requests and never read. Small segments keep the kernel's buffers small."""
@@ -35,11 +39,11 @@ class ManyClients(unittest.TestCase):
             stalled.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             stalled.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
             stalled.settimeout(30)
-            stalled.connect(("127.0.0.1", self.node.port))
+            stalled.connect(("127.0.0.1", self.port()))
             with contextlib.suppress(ConnectionError):
                 stalled.sendall(b"".join(command(*words) for words in requests(number))[:cut])
         self.assertEqual(self.client.ask("GET", "value"), ELEMENT)
-        reply = self.client.call("SET", "other", 1)
+        reply = self.client.call("SET", "other", ELEMENT)
         self.assertTrue(lacks_memory(reply) or not reply.is_error, reply)
         with self.node.connect() as last:
             wait_for(lambda: raft_info(self.node)["raft_clients_waiting_for_memory"] == "0", "end of the input")
@@ -47,6 +51,11 @@ class ManyClients(unittest.TestCase):
 
     def test_unread_replies(self):
         self.stall(3000, lambda _: [("GET", "value")] * 600)
+
+    def test_prompt_pipelines_are_all_answered(self):
+        subprocess.run(["redis-benchmark", "-p", str(self.port()), *"-c 200 -P 200 -n 80000 GET value".split()],
+                       check=True, capture_output=True, timeout=120)
+        self.assertEqual(self.client.info("stats")["evicted_clients"], "0")
 
     def test_incomplete_requests(self):
         self.stall(8000, lambda _: [("ECHO", ELEMENT * 3)], cut=-10)
@@ -82,5 +91,15 @@ class ManyClients(unittest.TestCase):
 
     def test_idle_clients_lose_only_their_buffers(self):
         for _ in range(5000):
-            self.enterContext(Connection(self.node.port)).ask("ECHO", ELEMENT * 3)
+            self.enterContext(Connection(self.port())).ask("ECHO", ELEMENT * 3)
         self.assertEqual(self.client.info("stats")["evicted_clients"], "0")
+
+
+class AtProxyPort(ManyClients):
+    def port(self):
+        return self.node.proxy_port
+
+
+class AtStandaloneProxy(ManyClients):
+    def port(self):
+        return self.cluster.proxy.port

@@ -143,7 +143,7 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (ran.id) idempotency_.applied(*ran.id);
   if (ran.is_read) count_keyspace_lookups();
   if (serving_.session == nullptr) {
-    serving_.discard.rollback(serving_.empty);
+    serving_.discard.omits() ? serving_.discard.rollback(serving_.empty) : serving_.unread.clear();
     if (serving_.unread.capacity() > kUnreadKept) serving_.unread.shrink_to_fit();
     blocked_.finish_served();
     // A disconnected client must not stay blocked. It is unblocked through a log entry, so that every node does the

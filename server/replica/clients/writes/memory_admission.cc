@@ -117,6 +117,14 @@ std::uint64_t MemoryAdmission::estimate(const Session& session, const Command& c
 Group::Admission MemoryAdmission::admit_transient(Session& session, const Command& command, Arguments arguments,
                                                   std::size_t size) {
   constexpr std::uint64_t kBytesPerArgument = 48;
+  constexpr std::uint64_t kUsualWaiterBytes = 4096;
+  // Every node holds the blocked commands, and a snapshot copies them all at once.
+  const std::uint64_t waiter_bytes = command.is(commands::kBlocking) ? store::Waiters::memory_of(arguments) : 0;
+  if (waiter_bytes > kUsualWaiterBytes &&
+      state_.store()->waiters().memory() + waiter_bytes > group_.machine_memory().budget() / 8) {
+    refusals_.refuse(session, &command, ClientBudget::kRequestError);
+    return Group::Admission::kRefuse;
+  }
   std::uint64_t reply_bytes = estimate(session, command, arguments);
   // The reads before a write are answered when it is applied, and cannot wait then.
   const bool may_matter = state_.store()->used_memory() > group_.machine_memory().budget() / 256;
@@ -130,7 +138,7 @@ Group::Admission MemoryAdmission::admit_transient(Session& session, const Comman
   if (session.proxy.session != nullptr && reply_bytes <= store::SessionTable::kReplyMax)
     reply_bytes *= 2;  // it is stored
   const std::uint64_t bytes = Pipeline::fits(size) ? 0 : size + size / 2 + kBytesPerArgument * arguments.size();
-  return admit_and_reserve(budget_, refusals_, session, command, bytes, reply_bytes);
+  return admit_and_reserve(budget_, refusals_, session, command, bytes + 4 * waiter_bytes, reply_bytes);
 }
 
 Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Command& command, Arguments arguments) {

@@ -177,8 +177,6 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
   pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
                      (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
-    constexpr std::size_t kBytesPerKey = 128;
-    session.budget.waiter_bytes = 2 * encoded_size({}, arguments) + kBytesPerKey * arguments.size();
     // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
     keep_command(host_, session, pending, header, arguments);
     session.hold(Hold::kBlocked);
