@@ -115,6 +115,7 @@ struct Transaction {
   std::string commands;
   redraft::commands::MemoryDemand demand;  // of all queued commands
   std::uint64_t reply_bytes = 0;           // an estimate
+  bool returns_values = false;             // the reply can be much larger than the request
 };
 
 // A queued node-local command that has a password among its arguments. The transaction, which may be logged, holds a

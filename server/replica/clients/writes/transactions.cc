@@ -8,6 +8,7 @@
 
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/administration.h"
 #include "server/replica/clients/writes/request_encoding.h"
@@ -164,6 +165,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   }
   const bool stages_key = command.id == CommandId::kClusterReplicated && arguments.size() == 6;
   transaction.needs_memory = transaction.needs_memory || command.is(commands::kDenyOom) || stages_key;
+  transaction.returns_values = transaction.returns_values || commands::may_return_values(command, arguments);
   transaction.changes_data = transaction.changes_data || command.is(commands::kWrite);
   const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
                                 (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;

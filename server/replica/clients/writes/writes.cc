@@ -105,7 +105,11 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
     admission = memory_.admit_transient(session, command, arguments, size);
   if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
   if (demand.open_ended == 0) {
-    group_.grant_machine_memory();
+    // The first grant waits for a write that needs it, because 0.2.0 cannot read a log that has one.
+    const bool returns_values =
+        is_transaction ? session.transaction.returns_values : commands::may_return_values(command, arguments);
+    if (returns_values || is_commit || group_.limits_memory() || state_.memory_budget().active())
+      group_.grant_machine_memory();
   } else {
     if (!is_commit && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
     group_.grant_memory(demand.bytes);
