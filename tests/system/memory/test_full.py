@@ -107,6 +107,18 @@ class Data(unittest.TestCase):
             cluster.wait_equal()
             self.assertIn("Dropping this node's old keys", follower.log_tail(100))
 
+    def test_a_follower_receives_the_log_no_faster_than_it_applies(self):
+        slow_write = ("EVAL", "redis.call('incr', KEYS[1]) for i = 1, 500000 do end", 1, "n", b"x" * 500_000)
+        with small_cluster("--snapshot-log-bytes", "4gb", sizes=(256, 256, 256)) as (cluster, client):
+            fill(client, count=10_000)
+            follower = cluster.followers()[0]
+            follower.kill()
+            for _ in range(600):
+                client.ask(*slow_write)
+            follower.start()
+            cluster.wait_equal(60)
+            self.assertNotIn("Installed the snapshot", follower.log_tail(100))
+
     def test_nothing_copies_a_value_that_fills_the_machine(self):
         def in_script(*words):
             return ("EVAL", "return redis.call(unpack(ARGV))", 0, *words)
