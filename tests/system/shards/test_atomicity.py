@@ -438,6 +438,7 @@ class Crashes(unittest.TestCase):
 
     def halt_participant(self, commands):
         node = self.cluster.nodes[1]
+        ask(node, "CONFIG", "SET", "data-memory-max", 0)  # the limit would prevent the crash
         node.command[:0] = ["prlimit", f"--data={200 * MEGABYTE}"]
         resource.prlimit(node.pid, resource.RLIMIT_DATA, (200 * MEGABYTE,) * 2)
         with self.cluster.nodes[0].connect() as connection:
