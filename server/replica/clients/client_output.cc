@@ -1,5 +1,7 @@
 #include "server/replica/clients/client_output.h"
 
+#include <utility>
+
 #include "server/commands/scripts.h"
 
 namespace redraft::replica {
@@ -18,8 +20,9 @@ constexpr std::uint64_t kShownMax = std::uint64_t{4} << 20;
 void ClientOutput::commit_replied(Session& session, std::size_t begin) {
   const auto withheld = withheld_.find(session.id());
   if (withheld == withheld_.end() || (session.subscribed() && !session.writer().resp3())) return;
-  withheld->second = session.output_from(begin);
-  session.output().resize(begin);
+  // The reply keeps its buffer, because there may be no memory for a copy.
+  withheld->second = std::exchange(session.output(), session.output().substr(0, begin));
+  withheld->second.erase(0, begin);
 }
 
 bool ClientOutput::withholds_reply(SessionId session) const {

@@ -4,9 +4,11 @@ import contextlib
 import unittest
 
 from cluster import wait_for
-from memory.machines import (MB, all_at_once, fill, fill_list, lacks_memory, needs_small_process, peak, pipeline,
-                             small_cluster, transaction)
+from memory.machines import (MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process, peak,
+                             pipeline, small_cluster, transaction)
 from resp import Closed, Connection, command
+from shards.routing import Movable
+from shards.sharded import ask
 
 
 @needs_small_process
@@ -29,6 +31,15 @@ class Replies(unittest.TestCase):
             self.assertEqual((len(elements.value), deleted.plain()), (20_000, 1))
             cluster.wait_equal()
             self.assertLess(max(map(peak, cluster.followers())), 330 * MB)
+
+    def test_the_reply_of_a_script_across_shards_is_not_copied(self):
+        with Movable(2, 1, environments=[machine(256)] * 2) as cluster, cluster.nodes[0].connect() as client:
+            here, there = cluster.new_key(0), cluster.new_key(1)
+            fill_list(client, here, 4)
+            script = ("EVAL", "redis.call('incr', KEYS[2]) return redis.call('lrange', KEYS[1], 0, -1)", 2, here, there)
+            self.assertEqual(len(pipeline(client, transaction(*[script] * 35))[-1].value), 35)
+            self.assertTrue(lacks_memory(pipeline(client, transaction(*[script] * 100))[-1]))
+            self.assertEqual(ask(cluster.nodes[1], "GET", there), b"35")
 
 
 @needs_small_process

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <string_view>
 
 #include "server/commands/scripts.h"
@@ -27,8 +28,9 @@ bool WithheldReplies::release(Session& session, const commands::Command& command
   if (!complete && !is_late) return false;
   {
     const ClientOutput::Reply written(output_, session, silent);
-    complete ? session.writer().raw(output_.release_reply(session.id()))
-             : session.write_own_error(session.writer(), kUndeliveredError);
+    std::string text = output_.release_reply(session.id());
+    resp::Writer reply(text, session.writer().protocol());
+    complete ? session.writer().take(reply) : session.write_own_error(session.writer(), kUndeliveredError);
   }
   // The keys that the request has read here may have changed, and been invalidated, while the reply was withheld.
   const bool may_have_read = command.id == commands::CommandId::kExec || commands::is_script_call(command);
