@@ -261,8 +261,8 @@ void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
   }
 }
 
-// The clients have used up their budget and a quarter of the node's own memory. If it is half even without their empty
-// buffers, the largest ones are closed. Small ones are spared unless they hold enough together to be the cause.
+// Frees the clients' empty buffers. If the clients still exceed their budget by half of the node's own memory, closes
+// the largest clients. Small clients are closed only if they hold enough together to be the cause.
 void ClientBudget::evict_largest() {
   if (now_.monotonic_us < next_eviction_us_) return;
   next_eviction_us_ = now_.monotonic_us + kEvictionInterval_us;

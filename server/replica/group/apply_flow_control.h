@@ -10,17 +10,17 @@
 namespace redraft::replica {
 
 // Flow control that limits a leader to the speed at which its followers apply. A follower with too large a backlog
-// acknowledges nothing new beyond the commit index, which closes the leader's send window. Its newest acknowledgement
+// acknowledges nothing new beyond a given index, which closes the leader's send window. Its newest acknowledgement
 // is held here until it has caught up.
 class ApplyFlowControl {
  public:
   // Returns the AppendEntriesReply to send in place of `envelope`. While `slow` is true, its match index may be
-  // lowered.
-  [[nodiscard]] raft::Envelope pass(raft::Envelope envelope, raft::LogIndex commit_index, bool slow) {
+  // lowered to `limit`.
+  [[nodiscard]] raft::Envelope pass(raft::Envelope envelope, raft::LogIndex limit, bool slow) {
     auto& reply = std::get<raft::AppendEntriesReply>(envelope.message);
     if (reply.term != term_) acknowledged_ = raft::LogIndex{};
     term_ = reply.term;
-    const raft::LogIndex allowed = std::max(acknowledged_, commit_index);
+    const raft::LogIndex allowed = std::max(acknowledged_, limit);
     if (slow && reply.match_index > allowed) {
       held_back_ = envelope;
       reply.match_index = allowed;

@@ -165,9 +165,9 @@ void ReplicatedLog::send(const raft::Envelope& envelope) {
   const auto* reply = std::get_if<raft::AppendEntriesReply>(&envelope.message);
   if (reply == nullptr || reply->rejected) return send_(envelope);
   const bool slow = !awaits_decision_ && committed_.bytes() > queued_bytes_max();
-  // Entries that the others have committed take memory too, so a follower without room waits until it applies them.
-  const bool has_room = committed_.bytes() <= machine_bytes_;
-  send_(flow_control_.pass(envelope, has_room ? raft_->commit_index() : raft_->applied_index(), slow));
+  // A follower whose backlog exceeds its memory limit acknowledges only applied entries, even if more are committed.
+  const bool backlog_fits = committed_.bytes() <= machine_bytes_;
+  send_(flow_control_.pass(envelope, backlog_fits ? raft_->commit_index() : raft_->applied_index(), slow));
 }
 
 void ReplicatedLog::release_held_ack() {

@@ -66,7 +66,7 @@ void PoisonRecovery::report_shortage() {
     record().forget_shortage();
     return record().forget_crashes();
   }
-  host_.log(LogLevel::kWarning, "Unless somebody has killed the previous process, " + explain_shortage());
+  host_.log(LogLevel::kWarning, "The previous process was killed, or " + explain_shortage());
 }
 
 // The data have outgrown the machine by an unknown amount, so the estimate is generous.
