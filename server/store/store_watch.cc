@@ -59,6 +59,7 @@ void Store::announce_key(std::uint32_t db, std::string_view name) {
 }
 
 void Store::touch_database(std::uint32_t db, bool was_flushed) {
+  if (rehearses_) return;
   ++change_count_;
   if (shared_.journal != nullptr) {
     shared_.journal->defer_database_touch(db, was_flushed);

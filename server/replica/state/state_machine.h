@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -92,8 +93,10 @@ class StateMachine {
   // Runs the queued commands of a transaction, starting in `db`, without checking the user's permissions.
   void run_permitted_commands(commands::Context& context, std::uint32_t db);
   // Runs the context's command as one of those, and serves no blocked clients. The transaction's reply begins at offset
-  // 0, and has the nominal size `reply_bytes` so far.
-  void run_permitted_command(commands::Context& context, std::uint64_t reply_bytes);
+  // 0. The command gets -OOM if it needs more than `bytes_max`.
+  void run_permitted_command(commands::Context& context, std::uint64_t bytes_max);
+  // Calls `run`, whose transaction leaves out the node-local commands, and undoes it with `log`, which has begun.
+  void rehearse(UndoLog& log, const std::function<void()>& run);
   // Returns whether any key in `seen`, the first argument of a logged EXEC, may have changed since it was watched.
   [[nodiscard]] bool watched_changed(std::string_view seen) const;
   // Returns whether one has changed. An entry without kExactWatch takes every key that may have changed for changed.
@@ -158,6 +161,7 @@ class StateMachine {
   void end_session(commands::Context& context);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   bool run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
+  [[nodiscard]] std::string rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments,
                   std::uint64_t bytes_max);
   [[nodiscard]] std::uint64_t transaction_memory_max(const commands::Context& context) const;
@@ -182,6 +186,7 @@ class StateMachine {
   commands::MemoryBudget memory_budget_;
   commands::ScriptHost scripts_{&breather_};
   bool replicating_ = false;  // the running transaction is a batch from the source of REPLICAOF
+  bool rehearses_ = false;    // the running transaction is going to be undone
   bool permitted_ = false;    // the running transaction is part of a cross-shard command that has committed
   ShardEntries shard_entries_{*this, replies_};
   std::optional<AuditRange> disputed_;

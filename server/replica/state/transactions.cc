@@ -13,6 +13,7 @@
 #include "server/commands/watch.h"
 #include "server/replica/state/applied_acl.h"
 #include "server/replica/state/queued_changes.h"
+#include "server/replica/state/shards/part_runner.h"
 #include "server/replica/state/state_machine.h"
 
 // Runs EXEC, either at apply on every node or after a read barrier on one node. It checks the watched keys and then
@@ -24,8 +25,6 @@ using commands::Command;
 using commands::CommandId;
 
 namespace {
-
-constexpr std::uint64_t kCopiesOfPartReplies = 8;  // on their way to the coordinator and to its client
 
 // SELECT inside a transaction affects the state: later queued commands run in that database on every node.
 std::uint32_t select_queued(const store::Store& store, std::span<const std::string_view> arguments, resp::Writer& reply,
@@ -54,6 +53,10 @@ void legacy_bound_reply(commands::Context& context, std::size_t first, std::size
   if (is_small || size - first <= bytes_max || begin - first <= bytes_max / 2) return;
   context.reply.rollback(start);
   context.reply.error(commands::kReplyDropped);
+}
+
+bool is_node_local(const Command& command) {
+  return command.where == commands::Where::kLocal || command.id == CommandId::kUnwatch;
 }
 
 // Returns true if the nominal size of the command's reply is the same on every node.
@@ -202,7 +205,7 @@ void StateMachine::run_permitted_commands(commands::Context& context, std::uint3
   permitted_ = false;
 }
 
-void StateMachine::run_permitted_command(commands::Context& context, std::uint64_t reply_bytes) {
+void StateMachine::run_permitted_command(commands::Context& context, std::uint64_t bytes_max) {
   const Command& command = *context.command;
   const Arguments arguments = context.arguments;
   if (command.id == CommandId::kClientOnce) return context.reply.ok();
@@ -217,10 +220,6 @@ void StateMachine::run_permitted_command(commands::Context& context, std::uint64
   }
   const resp::Writer::Deferred start = context.reply.defer();
   const std::size_t begin = context.reply.size();
-  std::uint64_t bytes_max = commands::request_memory_max(context);
-  if (bytes_max != commands::kNoTransientMax) bytes_max -= std::min(bytes_max, kCopiesOfPartReplies * reply_bytes);
-  if (bytes_max != commands::kNoTransientMax && commands::may_return_values(command, arguments))
-    bytes_max /= kCopiesOfPartReplies;
   run_queued(context, command, arguments, bytes_max);
   legacy_bound_reply(context, 0, begin, start);
 }
@@ -228,8 +227,33 @@ void StateMachine::run_permitted_command(commands::Context& context, std::uint64
 std::uint64_t StateMachine::transaction_memory_max(const commands::Context& context) const {
   const std::uint64_t bytes = commands::request_memory_max(context);
   if (!permitted_ || bytes == commands::kNoTransientMax) return bytes;
-  const bool was_rehearsed = store_->rewound_ms() != 0 && store_->journal() == nullptr;
-  return was_rehearsed ? commands::kNoTransientMax : bytes / kCopiesOfPartReplies;
+  return shard_entries_.was_rehearsed() ? commands::kNoTransientMax : bytes / kCopiesOfPartReplies;
+}
+
+void StateMachine::rehearse(UndoLog& log, const std::function<void()>& run) {
+  commands::ScriptHost::Watcher* const watcher = scripts_.watcher();
+  scripts_.set_watcher(nullptr);
+  rehearses_ = true;
+  run();
+  rehearses_ = false;
+  log.undo();
+  scripts_.set_watcher(watcher);
+}
+
+// Returns the error if the transaction could not run whole, and otherwise an empty string.
+std::string StateMachine::rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory) {
+  UndoLog log(*store_, context.surroundings);
+  UnreadReply reply(context.reply.protocol());
+  commands::Context inner = nested_context(context, log, reply.writer);
+  inner.command = context.command;
+  inner.arguments = context.arguments;
+  inner.sees_all_shards = context.sees_all_shards;
+  const bool spans_shards = context.sees_all_shards || shard_entries_.defers_waiters();
+  log.begin(inner, spans_shards ? UndoLog::Mode::kRehearsal : UndoLog::Mode::kOneShardRehearsal);
+  const Random random = context.random;
+  rehearse(log, [&] { run_queued_commands(inner, db, lacks_memory); });
+  context.random = random;
+  return log.script_error(true);
 }
 
 // Returns false if the transaction was undone.
@@ -244,17 +268,25 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   const bool is_bounded = memory_left != commands::kNoTransientMax;
   bool may_be_ended = memory_budget_.has_extra_margin();
   bool has_script = false;
+  bool has_local = false;
   for (bool follows_effect = false; reader.next(header, arguments); ++count, steps.step()) {
     const Command* const command = commands::find_command(header.id);
     ensure(command != nullptr, "a queued command is in the table of every node that applies it");
     has_script = has_script || commands::is_script_call(header.id);
+    has_local = has_local || command->where == commands::Where::kLocal;
     may_be_ended = may_be_ended || has_script ||
                    (is_bounded && follows_effect && commands::may_return_values(*command, arguments));
     follows_effect = follows_effect || has_effect(*command);
   }
   ensure(!reader.malformed(), "an entry's queued commands are well-formed");
   // Another shard may have run its share already. The link of REPLICAOF sends a batch again if memory was lacking.
-  if (may_be_ended && !permitted_ && (!replicating_ || (is_bounded && !has_script)) && needs_undo_log(context)) {
+  const bool may_undo = !permitted_ && (!replicating_ || (is_bounded && !has_script)) && needs_undo_log(context);
+  const bool is_rehearsed = may_undo && has_local && !replicating_ && needs_rehearsal(context, context.arguments[2]);
+  if (is_rehearsed) {
+    const std::string error = rehearse_transaction(context, db, lacks_memory);
+    if (!error.empty()) return context.reply.error(error), false;
+    memory_left = commands::kNoTransientMax;  // after HELLO, the replies have another size on the client's node
+  } else if (may_undo && may_be_ended) {
     return run_undoably(context, true, [&](commands::Context& inner) { run_queued_commands(inner, db, lacks_memory); });
   }
   const bool is_surrounded = shard_entries_.defers_waiters() || store_->journal() != nullptr;
@@ -263,7 +295,7 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
   const std::size_t first = context.reply.size();
   const std::uint32_t first_db = context.db;
   bool may_discard = !permitted_ && !has_script;
-  bool knows_protocol = context.has(Feature::kMachineBudget);
+  const bool checks_memory = context.applying && context.has(Feature::kMachineBudget) && !is_rehearsed;
   context.reply.array(count);
   scripts_.set_entry_lacks_memory(lacks_memory);
   while (reader.next(header, arguments)) {
@@ -275,7 +307,7 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
       db = select_queued(*store_, arguments, context.reply, db);
       continue;
     }
-    if (command->id == CommandId::kClientOnce) {
+    if (command->id == CommandId::kClientOnce || (rehearses_ && is_node_local(*command))) {
       context.reply.ok();
       continue;
     }
@@ -290,9 +322,8 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
                                   : run_queued(context, *command, arguments, memory_left);
     if (is_surrounded) context.surroundings.leave_command(context);
     const std::string_view reply = std::string_view(context.reply.out()).substr(offset);
-    if (!shard_entries_.rehearses()) replies_.queued_ran(context, *command, arguments, reply);
-    knows_protocol = knows_protocol && command->id != CommandId::kHello;  // only the client's node runs HELLO
-    if (knows_protocol && context.applying && has_replicated_reply(*command)) {
+    if (!rehearses_) replies_.queued_ran(context, *command, arguments, reply);
+    if (checks_memory && has_replicated_reply(*command)) {
       // Redis never refuses a command for lack of memory once EXEC has begun, so the others must not run without it.
       const std::uint64_t bytes = context.reply.nominal_size(start);
       const std::string error(shortage_in(*command, reply, bytes > memory_left));
@@ -329,7 +360,7 @@ void StateMachine::run_queued(commands::Context& context, const Command& command
     context.reply.integer(static_cast<std::int64_t>(receivers));
     return;
   }
-  if (command.where == commands::Where::kLocal || command.id == CommandId::kUnwatch) {
+  if (is_node_local(command)) {
     replies_.run_on_node(command, arguments, context.reply);
     return;
   }
@@ -373,10 +404,10 @@ bool StateMachine::refuse_queued(commands::Context& context, const Command& comm
                       : commands::check_acl(*user, command, arguments, acl_databases(context.db), &breather_);
   if (verdict_at_level(verdict, context.level, command, arguments).ok()) {
     if (commands::may_use_index(*user, *store_, command, arguments, acl_databases(context.db), breather_)) return false;
-    replies_.denied(context.db, command, arguments, "multi");
+    if (!rehearses_) replies_.denied(context.db, command, arguments, "multi");
     return context.reply.error(commands::kIndexDeniedError), true;
   }
-  replies_.denied(context.db, command, arguments, "multi");
+  if (!rehearses_) replies_.denied(context.db, command, arguments, "multi");
   const std::string_view why = verdict.denial == commands::AclDenial::kCommand
                                    ? "no permission to execute the command or subcommand"
                                : verdict.denial == commands::AclDenial::kDatabase ? "no permission"

@@ -10,6 +10,7 @@
 #include "server/commands/memory/nominal_size.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/shard_access.h"
+#include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
 
@@ -69,6 +70,27 @@ bool run_undoably(commands::Context& context, bool is_transaction, const std::fu
   return why.empty();
 }
 
+bool changes_node_state(const commands::Command& command) {
+  using commands::CommandId;
+  if (command.where != commands::Where::kLocal || command.reach == commands::Reach::kAnyShard) return false;
+  if (command.id == CommandId::kSelect || command.id == CommandId::kClientOnce) return false;
+  return (command.categories & commands::kConnection) != 0 || !UndoLog::can_undo(command, commands::kNewestLevel);
+}
+
+bool needs_rehearsal(const commands::Context& context, std::string_view queued) {
+  if (!context.has(Feature::kMachineBudget)) return false;
+  bool follows_change = false;
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  store::Steps steps(context.breather);
+  for (CommandHeader header; reader.next(header, arguments); steps.step()) {
+    const commands::Command& command = *commands::find_command(header.id);
+    if (follows_change && command.where == commands::Where::kLeader) return true;
+    follows_change = follows_change || changes_node_state(command);
+  }
+  return false;
+}
+
 // A loaded script stays in the cache, as that of an EVAL does.
 bool UndoLog::can_undo(const commands::Command& command, std::uint8_t level) {
   using commands::CommandId;
@@ -119,7 +141,14 @@ bool UndoLog::enter_command(commands::Context& context) {
   if (!script_error(false).empty() || !node_.enter_command(context)) return false;
   // StateMachine::run_transaction restores the position of REPLICAOF.
   if (context.command->id == commands::CommandId::kClusterReplicated && context.argument_count() == 5) return true;
-  if (can_undo(*context.command, context.level)) {
+  const bool is_journaled = can_undo(*context.command, context.level);
+  const commands::Reach reach = context.command->reach;
+  const bool uses_scripts = reach == commands::Reach::kScripts || reach == commands::Reach::kFunctions;
+  if (uses_scripts && (!is_journaled || is_rehearsal()) && context.has(Feature::kMachineBudget)) {
+    if (scripts_before_.empty()) store_.scripts().encode(scripts_before_);
+    return true;
+  }
+  if (is_journaled) {
     if (journal_->is_legacy()) legacy_save_keys(context);
     return true;
   }
@@ -145,7 +174,7 @@ void UndoLog::legacy_save_keys(commands::Context& context) {
 }
 
 void UndoLog::script_out_of_reach(std::string_view why) {
-  if (mode_ != Mode::kOneShard) abort_request(why);
+  if (mode_ != Mode::kOneShard && mode_ != Mode::kOneShardRehearsal) abort_request(why);
 }
 
 void UndoLog::abort_request(std::string_view error) {
@@ -191,6 +220,10 @@ void UndoLog::undo() {
         [&](std::uint32_t db, std::string_view name, std::uint64_t /*bytes*/) { replicas->key_changed(db, name); });
   }
   journal_->undo();
+  if (std::string_view encoded = scripts_before_; !encoded.empty()) {
+    store_.scripts() = {};
+    ensure(store_.scripts().decode(encoded).ok(), "a node can decode the scripts that it has encoded");
+  }
   if (commands::Effects* const replicas = node_.effects()) replicas->put_changed_values();
   journal_.reset();
   held_.clear();

@@ -21,6 +21,16 @@ namespace redraft::replica {
 [[nodiscard]] commands::Context nested_context(const commands::Context& outer, commands::Surroundings& surroundings,
                                                resp::Writer& reply);
 
+// A writer for replies of which only the size and the errors matter.
+struct UnreadReply {
+  explicit UnreadReply(resp::Writer::Protocol protocol) : writer(buffer, protocol) {
+    writer.set_gate([](std::size_t, std::size_t) { return false; });
+  }
+
+  std::string buffer;
+  resp::Writer writer;
+};
+
 // Calls `run` with a context that has an UndoLog. Returns false if the request was undone and has an error as its
 // reply. Serves blocked clients afterwards, unless `context` is that of a command inside a transaction.
 bool run_undoably(commands::Context& context, bool is_transaction, const std::function<void(commands::Context&)>& run);
@@ -29,6 +39,11 @@ bool run_undoably(commands::Context& context, bool is_transaction, const std::fu
 [[nodiscard]] inline bool needs_undo_log(const commands::Context& context) {
   return context.applying && context.has(Feature::kAtomicScripts) && context.store.journal() == nullptr;
 }
+
+// Returns true for a command that may change its connection, the users or the settings. No UndoLog can reverse that.
+[[nodiscard]] bool changes_node_state(const commands::Command& command);
+// Returns true if one of the queued commands can lack memory or reach a limit after such a change.
+[[nodiscard]] bool needs_rehearsal(const commands::Context& context, std::string_view queued);
 
 // Lets a request be refused after it has begun to run, because it has reached a limit or a key of another
 // shard. The request must run with this object as its Surroundings, and serve no blocked clients. Between `begin` and
@@ -39,7 +54,8 @@ class UndoLog : public commands::Surroundings {
 
   UndoLog(store::Store& store, commands::Surroundings& node) : store_(store), node_(node) {}
 
-  // Returns false for a command whose effects cannot be undone. The log finishes when one runs.
+  // Returns false for a command whose effects the journal cannot undo. The log finishes when one runs, except that with
+  // kMachineBudget it keeps a copy of the scripts and functions.
   [[nodiscard]] static bool can_undo(const commands::Command& command, std::uint8_t level);
 
   enum class Mode : std::uint8_t {
@@ -47,6 +63,7 @@ class UndoLog : public commands::Surroundings {
     kAllShards,   // such a key undoes the request
     kCrossShard,  // as kAllShards, and the log measures the keys for `own_growth`
     kRehearsal,   // it must end with `undo`, and only the store sees that it has run
+    kOneShardRehearsal,
   };
   // `context` must outlive the request.
   void begin(commands::Context& context, Mode mode);
@@ -101,7 +118,7 @@ class UndoLog : public commands::Surroundings {
   store::Encoder& hold(Held kind, std::string_view name, std::string_view text, std::uint32_t number);
   void deliver(std::string_view chunk);
   void legacy_save_keys(commands::Context& context);
-  [[nodiscard]] bool is_rehearsal() const { return mode_ == Mode::kRehearsal; }
+  [[nodiscard]] bool is_rehearsal() const { return mode_ == Mode::kRehearsal || mode_ == Mode::kOneShardRehearsal; }
 
   commands::Surroundings& node_;
   std::optional<store::Journal> journal_;
@@ -111,6 +128,7 @@ class UndoLog : public commands::Surroundings {
   commands::MemoryBudget* budget_ = nullptr;
   commands::MemoryBudget budget_before_;
   commands::Effects::Mark effects_before_;
+  std::string scripts_before_;        // encoded; empty unless the request changes scripts or functions
   std::vector<store::Encoder> held_;  // the events and messages, in chunks
   std::uint64_t withheld_bytes_ = 0;
   store::Encoder recorded_inputs_;

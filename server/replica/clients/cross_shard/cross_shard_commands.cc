@@ -318,7 +318,7 @@ bool CrossShardCommands::answer_refusal(Session& session, Request& request) {
   const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
   const std::string stored = attempt.refusal_reply;
   if (attempt.refusal_token != 0) session.writes.last_token = attempt.refusal_token;
-  if (stored.starts_with('-')) return fail(session, request, resp::read_reply(stored).reply.text);
+  if (stored.starts_with('-')) return fail(session, request, error_for(*request.command, stored));
   const std::optional<std::uint32_t> selected = session.transaction.selected_db;
   if (selected && stored.starts_with('*') && !stored.starts_with("*-1")) session.db = *selected;
   output_.count(session, *request.command);

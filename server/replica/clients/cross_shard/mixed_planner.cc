@@ -1,6 +1,7 @@
 #include "server/replica/clients/cross_shard/mixed_planner.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 
@@ -202,6 +203,13 @@ class MixedPlanner {
   std::map<std::string_view, Need> needs_;
 };
 
+// Returns the command that does to the source what LMOVE, SMOVE or one of their variants does.
+std::vector<std::string_view> removal_from_source(const commands::Command& move, SplitPlan::Arguments arguments) {
+  if ((move.categories & commands::kSet) != 0) return {"srem", arguments[1], arguments[3]};
+  const std::array<std::uint32_t, 2> positions{1, 2};
+  return {use_of_key(move, arguments, positions, 1) == commands::KeyUse::kHead ? "lpop" : "rpop", arguments[1]};
+}
+
 }  // namespace
 
 std::optional<MixedPlan> MixedPlan::of_command(const commands::Command& command, SplitPlan::Arguments arguments,
@@ -223,6 +231,34 @@ std::optional<MixedPlan> MixedPlan::of_transaction(std::string_view queued, std:
     if (selected >= 0 && selected < db_count) db = static_cast<std::uint32_t>(selected);
   }
   return planner.finish(true);
+}
+
+std::string MixedPlan::rehearsal_of(ShardId shard, const store::ShardState& shards, std::uint32_t db) const {
+  using Words = std::vector<std::string_view>;
+  std::string queued;
+  for (store::Decoder from(steps); from.more();) {
+    const auto step = from.read<MixedStep>();
+    const commands::Command& command = *commands::find_command(step.command);
+    const auto add = [&](const Words& words, const commands::Command* known = nullptr) {
+      if (std::exchange(db, step.db) != step.db) {
+        append_command(queued, {.id = commands::CommandId::kSelect}, Words{"select", std::to_string(db)});
+      }
+      append_command(queued, {.id = (known != nullptr ? known : commands::find_command(words))->id}, words);
+    };
+    if (step.kind == MixedStep::Kind::kMove) {
+      if (step.pieces[0].shard == shard) add(removal_from_source(command, step.arguments));
+      continue;
+    }
+    for (const MixedStep::Piece& piece : step.pieces) {
+      const Words& words = piece.arguments;
+      if (piece.shard == shard) {
+        add(words, &command);
+      } else if (command.has(commands::kRenamesKey) && shards.slots.at(store::slot_of(words[1])).owner == shard) {
+        add({"del", words[1]});
+      }
+    }
+  }
+  return queued;
 }
 
 void MixedPlan::complete(CommitPlan& plan, const Attempts::Attempt& attempt) const {

@@ -30,6 +30,9 @@ struct MixedPlan {
   [[nodiscard]] static std::optional<MixedPlan> of_transaction(std::string_view queued, std::uint32_t db,
                                                                std::uint32_t db_count, const SplitPlan::Layout& layout);
 
+  // Returns the queued commands with which a participant checks that its steps fit into its memory. They assume that
+  // every pop and every move from its keys succeeds.
+  [[nodiscard]] std::string rehearsal_of(ShardId shard, const store::ShardState& shards, std::uint32_t db) const;
   // Turns a plan that has the grants' values into one of the mixed form.
   void complete(CommitPlan& plan, const Attempts::Attempt& attempt) const;
 };

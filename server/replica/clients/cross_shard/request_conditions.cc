@@ -57,6 +57,13 @@ std::optional<std::string_view> key_of_id(const Session& session, const Command&
   return fits_any_shard ? std::optional(std::string_view()) : std::nullopt;
 }
 
+// A shard rehearses the pieces of a single command as a transaction too.
+std::string_view error_for(const Command& command, std::string_view reply) {
+  constexpr std::string_view kAborted = "-EXECABORT Transaction discarded because of: ";
+  reply.remove_prefix(command.id != CommandId::kExec && reply.starts_with(kAborted) ? kAborted.size() : 1);
+  return reply.substr(0, reply.find('\r'));
+}
+
 RequestConditions::RequestConditions(const Session& session, const Command& command, Arguments arguments,
                                      const CrossShardPlan& plan, ShardId id_shard, StateMachine& state)
     : is_transaction_(command.id == CommandId::kExec) {
@@ -65,20 +72,23 @@ RequestConditions::RequestConditions(const Session& session, const Command& comm
                                  : request_fingerprint(command.id, arguments);
   for (const auto& [shard, share] : plan.shares) {
     shares_.try_emplace(shard);
-    if (!plan.split) continue;
-    add_queued(plan.split->commands_of(shard), session.db, shard, state);
-    may_lack_memory_ =
-        (may_grow_ || returns_values_) && state.memory_budget().active() && state.has(Feature::kAtomicScripts);
-    if ((share.slots.empty() && !may_lack_memory_) || shard == state.store()->shards().self) continue;
-    PartWork work{.db = session.db, .commands = std::string(plan.split->commands_of(shard))};
-    work.extension.given = true;
-    const std::uint32_t user = session.login.user_id;
-    if (state.users().find(user) != nullptr) work.extension.user = state.users().name_of(user);
-    shares_[shard].conditions.rehearsal = store::encode(work);
+    if (plan.split) add_queued(plan.split->commands_of(shard), session.db, shard, state);
   }
   if (!plan.split) {
     is_transaction_ ? add_queued(session.transaction.commands, session.db, store::kNoShard, state)
                     : add_command(command, arguments, session.db, store::kNoShard, state);
+  }
+  const bool has_parts = plan.split || (plan.mixed && (is_transaction_ || returns_values_));
+  may_lack_memory_ = has_parts && (may_grow_ || returns_values_) && state.has(Feature::kMachineBudget);
+  const store::ShardState& shards = state.store()->shards();
+  for (const auto& [shard, share] : plan.shares) {
+    if (!has_parts || (share.slots.empty() && !may_lack_memory_) || shard == shards.self) continue;
+    PartWork work{.db = session.db};
+    work.commands = plan.split ? plan.split->commands_of(shard) : plan.mixed->rehearsal_of(shard, shards, session.db);
+    work.extension.given = true;
+    const std::uint32_t user = session.login.user_id;
+    if (state.users().find(user) != nullptr) work.extension.user = state.users().name_of(user);
+    shares_[shard].conditions.rehearsal = store::encode(work);
   }
   name_id(session, id_shard);
 }
@@ -129,7 +139,8 @@ void RequestConditions::add_command(const Command& command, Arguments arguments,
       shares_[shard].conditions.functions.emplace_back(arguments[1]);
     }
   }
-  returns_values_ = returns_values_ || (is_transaction_ && commands::may_return_values(command, arguments));
+  const bool is_one_of_several = is_transaction_ || command.id == CommandId::kXreadgroup;
+  returns_values_ = returns_values_ || (is_one_of_several && commands::may_return_values(command, arguments));
   if (!writes) return;
 
   std::set<ShardId> shards{shard};

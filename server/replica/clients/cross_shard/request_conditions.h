@@ -18,6 +18,9 @@ namespace redraft::replica {
 [[nodiscard]] std::optional<std::string_view> key_of_id(const Session& session, const commands::Command& command,
                                                         const RequestKeys& keys);
 
+// Returns the text of the error reply with which a shard has refused the client's command or EXEC.
+[[nodiscard]] std::string_view error_for(const commands::Command& command, std::string_view reply);
+
 // Computes the conditions that each shard must check before it grants its lock to one attempt, and evaluates the
 // shards' consents.
 class RequestConditions {
@@ -52,8 +55,8 @@ class RequestConditions {
   ShardId id_shard_ = store::kNoShard;
   bool is_transaction_ = false;
   bool has_script_ = false;
-  bool returns_values_ = false;   // a reply in the transaction may be too large
-  bool may_lack_memory_ = false;  // a command of a split part may get -OOM, so the parts are rehearsed
+  bool returns_values_ = false;   // the reply of one of several commands or pieces may be too large
+  bool may_lack_memory_ = false;  // a command of one part may get -OOM, so the parts are rehearsed
   bool may_grow_ = false;         // by an amount that is not known in advance, and that maxmemory limits
   std::map<ShardId, Share> shares_;
 };

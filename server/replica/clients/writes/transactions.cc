@@ -34,6 +34,15 @@ void queue_without_secrets(Host& host, Session& session, const Command& command,
   for (const std::string_view argument : arguments) session.withheld_bytes += argument.size();
 }
 
+bool queues_node_change(std::string_view queued) {
+  CommandReader reader(queued);
+  std::vector<std::string_view> arguments;
+  for (CommandHeader header; reader.next(header, arguments);) {
+    if (changes_node_state(*commands::find_command(header.id))) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Transactions::Transactions(const ClientServices& services, Redirects& redirects, MinReplicas& min_replicas,
@@ -207,7 +216,11 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
   const std::array<std::string_view, 4> arguments{name, seen, transaction.commands, kLacksMemory};
   // Scripts that may write are tried as reads, so that an endless one can be killed.
   const bool tries = transaction.scripts && !transaction.local && Pipeline::fits(encoded_size({}, arguments));
-  if (transaction.writes || (transaction.scripts && !tries)) {
+  // A read that lacks memory is repeated or refused after it has run, which is too late for a change of its connection.
+  const bool needs_entry = transaction.local && transaction.returns_values && state_.has(Feature::kMachineBudget) &&
+                           transaction.reply_bytes >= resp::Writer::kBlockBytes &&
+                           queues_node_change(transaction.commands);
+  if (transaction.writes || needs_entry || (transaction.scripts && !tries)) {
     if (transaction.scripts && min_replicas_.refuses(session)) {
       return refusals_.refuse(session, &command, MinReplicas::kError);
     }

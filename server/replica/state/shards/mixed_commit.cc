@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "server/commands/json/mset_checks.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/commands/shards/key_uses.h"
 #include "server/commands/streams.h"
 #include "server/replica/state/shards/borrowed_keys.h"
@@ -36,6 +38,12 @@ class MixedRun {
     for (const auto& [shard, part] : plan.parts) {
       for (const std::string& key : part.keys) owners_[key] = shard;
     }
+  }
+
+  // Returns true if one command or piece can lack memory after others have run.
+  [[nodiscard]] bool is_bounded() const {
+    return (is_transaction() || plan_.command == commands::CommandId::kXreadgroup) && outer_.budget->active() &&
+           outer_.has(Feature::kMachineBudget);
   }
 
   void run(const MixedStep& step) {
@@ -157,6 +165,7 @@ class MixedRun {
     const bool from_head = names_ends && commands::equals_ignoring_case(words[3], "left");
     const bool to_head = !names_ends || commands::equals_ignoring_case(words[4], "left");
     const std::string element(from_head ? list->front() : list->back());
+    decided_keys_.insert(words[2]);
     derive(step_->pieces[1], {to_head ? "lpush" : "rpush", words[2], element});
     derive(step_->pieces[0], {from_head ? "lpop" : "rpop", words[1]});
     writer_.bulk(element);
@@ -167,6 +176,7 @@ class MixedRun {
     if (set == nullptr) return;
     const Words& words = step_->arguments;
     if (!set->contains(words[3])) return writer_.integer(0);
+    decided_keys_.insert(words[2]);
     derive(step_->pieces[0], {"srem", words[1], words[3]});
     derive(step_->pieces[1], {"sadd", words[2], words[3]});
     writer_.integer(1);
@@ -193,6 +203,7 @@ class MixedRun {
   void store_range() {
     if (!check_syntax()) return answer();
     const Words& words = step_->arguments;
+    decided_keys_.insert(words[1]);
     own_.run_borrowed(call(PartStep::Kind::kCommand, {words[0], words[1], words[2], "0", "-1"}), borrowed_, false);
     if (is_transaction()) own_.show(call(PartStep::Kind::kCommand, words), {});
     send_events();
@@ -202,6 +213,7 @@ class MixedRun {
 
   void deliver(const Piece& piece, const PartStep& step) {
     if (piece.place == Piece::Place::kBorrowed && step.runs_command()) {
+      note_decided_keys(step);
       own_.run_borrowed(step, borrowed_, is_transaction());
       return send_events();
     }
@@ -212,23 +224,35 @@ class MixedRun {
     }
     send_changes(piece.shard, keys);
     parts_[piece.shard] += store::encode(step);
-    if (piece.place != Piece::Place::kMirrored || !step.runs_command()) return;
-    mirror(step);
+    // The owner's rehearsal has not seen what it gets from the coordinator, so the stand-ins must show what that costs.
+    const auto is_decided = [this](const std::string& key) { return decided_keys_.contains(key); };
+    const bool is_unrehearsed = is_bounded() && std::ranges::any_of(keys, is_decided);
+    if ((piece.place != Piece::Place::kMirrored && !is_unrehearsed) || !step.runs_command()) return;
+    if (is_unrehearsed) note_decided_keys(step);
+    mirror(step, is_unrehearsed);
     borrowed_.forget_changes(keys);
   }
 
-  void mirror(const PartStep& step) {
-    std::string ignored;
-    resp::Writer writer(ignored, resp::Writer::Protocol::kResp2);
-    commands::Context context = nested_context(outer_, borrowed_, writer);
+  void note_decided_keys(const PartStep& step) {
+    if (!commands::find_command(step.command)->is(commands::kWrite)) return;
+    for (const std::uint32_t at : positions_in(step.command, step.arguments)) decided_keys_.insert(step.arguments[at]);
+  }
+
+  void mirror(const PartStep& step, bool checks_memory) {
+    UnreadReply reply(resp::Writer::Protocol::kResp2);
+    const resp::Writer::Deferred start = reply.writer.defer();
+    commands::Context context = nested_context(outer_, borrowed_, reply.writer);
     context.command = commands::find_command(step.command);
     context.arguments = step.arguments;
     context.db = step.db;
     context.may_block = false;
-    context.budget = nullptr;
+    if (!checks_memory) context.budget = nullptr;
     if (!borrowed_.enter_command(context)) return;
-    borrowed_.mirror([&context] { context.command->handler(context); });
+    const std::uint64_t bytes_max = step_memory_max(context, mirrored_bytes_);
+    borrowed_.mirror([&] { commands::run_within(context, bytes_max, context.command->handler); });
     borrowed_.leave_command(context);
+    mirrored_bytes_ += reply.writer.nominal_size(start);
+    own_.note_shortage(reply.buffer);
     own_.replicate_values();
   }
 
@@ -261,6 +285,8 @@ class MixedRun {
   PartRunner& own_;
   std::map<std::string_view, ShardId> owners_;  // of the borrowed keys
   std::map<ShardId, std::string> parts_;        // encoded PartSteps
+  std::set<std::string_view> decided_keys_;     // those whose values may contain something from the coordinator
+  std::uint64_t mirrored_bytes_ = 0;            // the nominal size of the mirrored commands' replies
 
   const MixedStep* step_ = nullptr;  // the present command
   const commands::Command* command_ = nullptr;
@@ -307,8 +333,7 @@ bool ShardEntries::commit_mixed(commands::Context& context, const CommitPlan& pl
   MixedRun run(context, plan, *program, borrowed, own);
   // Only commands on borrowed values can grow a shard by an amount that it has not agreed to, but any command of a
   // transaction can lack memory.
-  const bool is_bounded = plan.command == commands::CommandId::kTransaction && context.budget->active() &&
-                          context.has(Feature::kMachineBudget);
+  const bool is_bounded = run.is_bounded();
   const auto last = std::ranges::find_if(program->steps.rbegin(), program->steps.rend(), [&](const MixedStep& step) {
     return is_bounded || (plan.extension.undoable && step.borrows());
   });

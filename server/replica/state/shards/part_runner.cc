@@ -1,14 +1,23 @@
 #include "server/replica/state/shards/part_runner.h"
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
 #include "base/check.h"
 #include "server/commands/effects.h"
+#include "server/commands/memory/transient_memory.h"
 #include "server/replica/state/shards/shard_entries.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {
+
+std::uint64_t step_memory_max(const commands::Context& context, std::uint64_t reply_bytes) {
+  std::uint64_t bytes = commands::request_memory_max(context);
+  if (bytes == commands::kNoTransientMax) return bytes;
+  bytes -= std::min(bytes, kCopiesOfPartReplies * reply_bytes);
+  return commands::may_return_values(*context.command, context.arguments) ? bytes / kCopiesOfPartReplies : bytes;
+}
 
 PartRunner::PartRunner(StateMachine& state, Replies& node, const commands::Context& outer, bool resp3)
     : state_(state),
@@ -16,6 +25,14 @@ PartRunner::PartRunner(StateMachine& state, Replies& node, const commands::Conte
       outer_(outer),
       writer_(replies_, resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2),
       db_(outer.db) {}
+
+// The rehearsal did not know the coordinator's decisions. If the replies turn out far larger, all commands still run,
+// and the client learns that the request has committed without a reply.
+void PartRunner::trust_rehearsal() {
+  was_rehearsed_ = true;
+  const auto bytes = std::max<std::uint64_t>(commands::request_memory_max(outer_) / 3, store::SessionTable::kReplyMax);
+  writer_.set_gate([bytes](std::size_t size, std::size_t /*more*/) { return size <= bytes; });
+}
 
 void PartRunner::run(const PartStep& step, bool shown) {
   if (step.kind == PartStep::Kind::kNothing) {
@@ -41,15 +58,19 @@ void PartRunner::run_in(commands::Surroundings& surroundings, const PartStep& st
   ensure(surroundings.enter_command(context), "only a script can stop a request that has begun to run");
   const bool is_derived = step.kind == PartStep::Kind::kDerived;
   if (is_derived) context.budget = nullptr;  // the client has its reply, so no lack of memory may refuse the command
-  is_derived ? commands::execute(context) : state_.run_permitted_command(context, writer_.nominal_size(first_));
+  const std::uint64_t bytes_max =
+      was_rehearsed_ ? commands::kNoTransientMax : step_memory_max(context, writer_.nominal_size(first_));
+  is_derived ? commands::execute(context) : state_.run_permitted_command(context, bytes_max);
   surroundings.leave_command(context);
   if (is_derived) return writer_.rollback(start);
-  if (const std::string_view reply = std::string_view(replies_).substr(begin); reply.starts_with("-OOM ")) {
-    shortage_ = reply.substr(1, reply.find('\r') - 1);
-  }
+  note_shortage(std::string_view(replies_).substr(begin));
   db_ = context.db;
   ++count_;
   if (shown) show(step, std::string_view(replies_).substr(begin));
+}
+
+void PartRunner::note_shortage(std::string_view reply) {
+  if (reply.starts_with("-OOM ")) shortage_ = reply.substr(1, reply.find('\r') - 1);
 }
 
 void PartRunner::end_trial() {
@@ -75,6 +96,7 @@ void PartRunner::replicate_values() {
 }
 
 std::string PartRunner::take_replies() {
+  if (writer_.omits()) return "*0\r\n";
   return "*" + std::to_string(count_) + "\r\n" + std::exchange(replies_, {});
 }
 
@@ -87,6 +109,7 @@ Status ShardEntries::run_steps(const commands::Context& outer, const PartWork& w
     return Error{ErrorCode::kCorrupt, "it is malformed"};
   }
   PartRunner runner(state_, replies_, outer, work.resp3);
+  if (was_rehearsed_) runner.trust_rehearsal();
   store::Steps pace(outer.breather);
   for (const PartStep& step : steps) {
     pace.step();

@@ -13,11 +13,18 @@ namespace redraft::replica {
 
 class StateMachine;
 
+inline constexpr std::uint64_t kCopiesOfPartReplies = 8;  // on their way to the coordinator and to its client
+
+// Returns the memory that the context's command may take, after replies of the nominal size `reply_bytes` on its shard.
+[[nodiscard]] std::uint64_t step_memory_max(const commands::Context& context, std::uint64_t reply_bytes);
+
 // Runs one shard's steps of a request in the mixed form, and collects their replies. It serves no blocked clients.
 class PartRunner {
  public:
   PartRunner(StateMachine& state, Replies& node, const commands::Context& outer, bool resp3);
 
+  // Call it first if the steps were rehearsed. None of them is then refused for its size.
+  void trust_rehearsal();
   // Runs any step but kValues. With `shown`, MONITOR, the statistics and client-side caching see its command.
   void run(const PartStep& step, bool shown);
   // Runs a command with the surroundings of borrowed keys.
@@ -36,6 +43,8 @@ class PartRunner {
   [[nodiscard]] resp::Writer::Protocol protocol() const { return writer_.protocol(); }
   // Returns the database that the last command has left selected.
   [[nodiscard]] std::uint32_t db() const { return db_; }
+  // Records the reply for `shortage`, if it is -OOM.
+  void note_shortage(std::string_view reply);
   // Returns the error of a command that has lacked memory, or an empty string.
   [[nodiscard]] const std::string& shortage() const { return shortage_; }
   // Returns the replies as an array.
@@ -53,6 +62,7 @@ class PartRunner {
   std::string shortage_;
   std::size_t count_ = 0;
   std::uint32_t db_;
+  bool was_rehearsed_ = false;
   commands::Surroundings* trial_ = nullptr;
 };
 

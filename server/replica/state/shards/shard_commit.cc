@@ -189,7 +189,7 @@ void ShardEntries::store_reply(const PartWork& work, const ShardStep& unlock, st
 
 // Runs one shard's share of a committed command, and returns the replies as an array. Permissions and memory were
 // checked before the decision. They are not checked again, because the other shards run their shares in any case.
-// Only a command whose size was not known then, such as SETRANGE, can still fail alone as in any transaction.
+// A share whose size was not known then, as with SETRANGE, has been rehearsed or runs with an active `log`.
 std::string ShardEntries::run_commands(const commands::Context& outer, UndoLog& log, const PartWork& work, Ran& ran) {
   std::string replies;
   resp::Writer writer(replies, work.resp3 ? resp::Writer::Protocol::kResp3 : resp::Writer::Protocol::kResp2);
@@ -218,7 +218,8 @@ bool ShardEntries::commit_gather(commands::Context& context, const CommitPlan& p
   inner.sees_all_shards = context.sees_all_shards;
   const bool is_transaction = plan.command == commands::CommandId::kTransaction;
   if (plan.extension.undoable && is_transaction && refuse_irreversible(context, inner.arguments[2])) return false;
-  if (plan.extension.undoable) borrowed.keep_undo_log(inner);
+  const bool rehearses = is_transaction && needs_rehearsal(context, inner.arguments[2]);
+  if (plan.extension.undoable && !rehearses) borrowed.keep_undo_log(inner);
   const resp::Writer::Deferred start = context.reply.defer();
   defers_waiters_ = plan.extension.given;
   const bool is_entered = defers_waiters_ && command != nullptr && borrowed.enter_command(inner);

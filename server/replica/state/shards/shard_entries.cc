@@ -139,10 +139,11 @@ StepOutcome ShardEntries::lock(commands::Context& context, const ShardStep& step
   const auto is_served = [this](const std::string& key) { return shards().slots.serves(store::slot_of(key)); };
   if (!std::ranges::all_of(step.keys, is_served) || !shards().slots.serves_all(step.slots))
     return StepOutcome::kForeign;
-  if (context.has(Feature::kRehearsingLocks) && step.scope == LockScope::kKeys) {
+  const bool locks_keys = step.scope == LockScope::kKeys;
+  if (context.has(locks_keys ? Feature::kRehearsingLocks : Feature::kMachineBudget)) {
     const std::string part = step.conditions().value_or(LockConditions()).rehearsal;
     // The decision depends on the present state of the keys, so the part must not find them expired.
-    if (step.fetch || !step.probes.empty() || !part.empty()) wanted.clock_ms = context.store.clock_ms();
+    if (locks_keys && (step.fetch || !step.probes.empty() || !part.empty())) wanted.clock_ms = context.store.clock_ms();
     if (!part.empty()) error = rehearse(context, step.id, part, wanted);
     if (!error.empty()) return StepOutcome::kUnacceptable;
   }
@@ -186,23 +187,24 @@ StepOutcome ShardEntries::unlock(commands::Context& context, const ShardStep& st
     context.clock_ms = std::max(released.clock_ms, std::min(work->extension.clock_ms, entry_ms));
     context.store.rewind(context.clock_ms);
   }
+  // A rehearsed part has fitted into the budget then, and must not fail because other writes have used that since.
+  was_rehearsed_ = context.has(Feature::kMachineBudget) && !rehearsed_inputs.empty();
+  const std::int64_t credit = was_rehearsed_ && context.budget->active() ? std::int64_t{1} << 56 : 0;
+  context.budget->charge(-credit);
   if (!work || work->db >= state_.store()->database_count()) {
     status = Error{ErrorCode::kCorrupt, "it is malformed"};
   } else if (work->kind == PartWork::Kind::kCommands) {
     UndoLog inactive(context.store, replies_);
     if (rehearsed_inputs) inactive.replay_inputs(rehearsed_inputs.mapped());
-    // A rehearsed part has fitted into the budget then, and must not fail because other writes have used that since.
-    const bool was_rehearsed = context.has(Feature::kAtomicScripts) && released.clock_ms != 0;
-    const std::int64_t credit = was_rehearsed && context.budget->active() ? std::int64_t{1} << 56 : 0;
-    context.budget->charge(-credit);
     result = run_part(context, inactive, *work, released);
-    context.budget->charge(credit);
   } else if (work->kind == PartWork::Kind::kSteps) {
     status = run_steps(context, *work, released, step.shift_ms, result);
   } else {
     status = work->kind == PartWork::Kind::kValues ? store_values(*work, released, step.shift_ms)
                                                    : adopt_slots(*work, released);
   }
+  context.budget->charge(credit);
+  was_rehearsed_ = false;
   context.store.rewind(0);
   context.clock_ms = entry_ms;
   if (status) store_reply(*work, step, result);

@@ -39,7 +39,8 @@ class ShardEntries {
   void skip_step(const ShardStep& step);
   // Returns true while a request runs with an UndoLog or at an earlier time. Blocked clients are served afterwards.
   [[nodiscard]] bool defers_waiters() const { return defers_waiters_; }
-  [[nodiscard]] bool rehearses() const { return rehearses_; }
+  // Returns true while a part runs that has fitted into memory in its rehearsal.
+  [[nodiscard]] bool was_rehearsed() const { return was_rehearsed_; }
 
  private:
   [[nodiscard]] store::ShardState& shards();
@@ -78,7 +79,7 @@ class ShardEntries {
   ShardStepListener* listener_ = nullptr;
   RequestKeys keys_;
   bool defers_waiters_ = false;
-  bool rehearses_ = false;
+  bool was_rehearsed_ = false;
 };
 
 }  // namespace redraft::replica

@@ -84,17 +84,12 @@ std::string ShardEntries::rehearse(commands::Context& context, const AttemptId& 
   if (!work || work->db >= context.store.database_count()) return "-ERR A shard has sent a malformed request\r\n";
   UndoLog log(context.store, replies_);
   log.begin(context, UndoLog::Mode::kRehearsal);
-  commands::ScriptHost::Watcher* const watcher = state_.scripts().watcher();
-  state_.scripts().set_watcher(nullptr);
   context.store.rewind(lock.clock_ms);
-  rehearses_ = true;
-  static_cast<void>(run_part(context, log, *work, lock));
-  rehearses_ = false;
-  log.undo();
+  state_.rehearse(log, [&] { static_cast<void>(run_part(context, log, *work, lock)); });
   context.store.rewind(0);
-  state_.scripts().set_watcher(watcher);
   const std::string why = log.script_error(true);
-  if (std::string inputs = log.take_inputs(); why.empty() && !inputs.empty()) {
+  std::string inputs = log.take_inputs();
+  if (why.empty() && (!inputs.empty() || context.has(Feature::kMachineBudget))) {
     context.store.script_inputs().rehearsed[id] = std::move(inputs);
   }
   return why.empty() ? why : '-' + why + "\r\n";

@@ -1,0 +1,136 @@
+"""A transaction that lacks memory is refused whole, whatever else it does and wherever its commands run."""
+
+import itertools
+import random
+import unittest
+
+from cluster import StandaloneProxy
+from memory.machines import (MB, assert_alive, fill_list, lacks_memory, machine, needs_small_process, pipeline,
+                             small_cluster, transaction)
+from shards.routing import Movable
+from shards.sharded import ask
+
+LIBRARY = "#!lua name=lib\nredis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
+
+
+def run(client, *requests):
+    return pipeline(client, transaction(*requests))[-1]
+
+
+@needs_small_process
+class OneShard(unittest.TestCase):
+    def test_changes_outside_the_keyspace(self):
+        with small_cluster(sizes=[256] * 3) as (cluster, other):
+            other.ask("SET", "large", b"x" * MB)
+            sha = other.ask("SCRIPT", "LOAD", "return 1")
+            checks = {("FUNCTION", "LOAD", LIBRARY): ("FUNCTION", "LIST"),
+                      ("FUNCTION", "FLUSH"): ("FUNCTION", "LIST"),
+                      ("SCRIPT", "FLUSH"): ("SCRIPT", "EXISTS", sha),
+                      ("ACL", "SETUSER", "new"): ("ACL", "USERS"),
+                      ("CONFIG", "SET", "maxmemory-policy", "volatile-ttl"): ("CONFIG", "GET", "maxmemory-policy"),
+                      ("CLIENT", "SETNAME", "name"): ("CLIENT", "GETNAME"),
+                      ("HELLO", 3): ("GET", "missing"),
+                      ("SUBSCRIBE", "news"): ("PING",)}
+            excesses = [[("GET", "large")] * 400, [("SETRANGE", "new", 400 * MB, "x")],
+                        [("EVAL", "return redis.call('get', KEYS[1])", 1, "large")] * 400]
+            for count, (change, check) in enumerate(checks.items()):
+                with self.subTest(change), cluster.connect() as client:
+                    before = pipeline(client, [check])[0].raw
+                    for excess in excesses:
+                        self.assertTrue(lacks_memory(run(client, ("INCR", "n"), change, *excess, ("INCR", "n"))))
+                        self.assertTrue(lacks_memory(run(client, change, *excess)))
+                        self.assertEqual(pipeline(client, [check])[0].raw, before)
+                    replies = run(client, change, ("GET", "large"), ("INCR", "n")).plain()
+                    self.assertEqual((len(replies[1]), replies[2]), (MB, count + 1))
+                    self.assertNotEqual(pipeline(client, [check])[0].raw, before)
+            calls = [("FUNCTION", "LOAD", LIBRARY), *[("FCALL", "read", 1, "large")] * 400]
+            self.assertTrue(lacks_memory(run(other, *calls)))
+            self.assertEqual(run(other, *calls[:2]).plain(), [b"lib", b"x" * MB])
+            cluster.wait_equal()
+
+
+@needs_small_process
+class TwoShards(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Movable(2, 1, environments=[machine(256)] * 2))
+        self.addCleanup(assert_alive, self.cluster.nodes)
+        self.client = self.enterContext(self.cluster.nodes[0].connect())
+        self.counters = [("INCR", self.cluster.new_key(shard)) for shard in (0, 1)]
+
+    def digests(self):
+        nodes = self.cluster.nodes
+        return {key: ask(node, "DEBUG", "DIGEST-VALUE", key) for node in nodes for key in ask(node, "KEYS", "*")}
+
+    def new_list(self, shard, megabytes):
+        key = self.cluster.new_key(shard)
+        with self.cluster.nodes[shard].connect() as client:
+            fill_list(client, key, megabytes)
+        return key
+
+    def test_the_other_shard_lacks_memory(self):
+        here, there, huge, new = self.new_list(0, 2), self.new_list(1, 2), self.new_list(1, 90), self.cluster.new_key(1)
+        element = self.cluster.new_key(0)
+        self.client.ask("RPUSH", element, b"x" * MB)
+        move = ("LMOVE", here, there, "LEFT", "LEFT")
+        before = self.digests()
+        for requests in ([("LRANGE", huge, 0, -1)],
+                         [move, ("LRANGE", huge, 0, -1), ("DEL", huge)],
+                         [move, ("SETRANGE", new, 400 * MB, "x")],
+                         [("LMPOP", 2, self.cluster.new_key(0), huge, "LEFT", "COUNT", 10_000)],
+                         [("RENAME", here, new), *[("LRANGE", new, 0, -1)] * 200],
+                         [("RENAME", here, new), *[("COPY", new, self.cluster.new_key(1)) for _ in range(60)]],
+                         [("RENAME", there, here), ("COPY", huge, there)],
+                         [("RPOPLPUSH", element, new), *[("LINDEX", new, 0)] * 400],
+                         [("SUBSCRIBE", "news"), move, ("SETRANGE", new, 400 * MB, "x")]):
+            with self.subTest(requests[:2]):
+                self.assertTrue(lacks_memory(run(self.client, *self.counters, *requests)))
+                self.assertEqual(self.digests(), before)
+        replies = run(self.client, *self.counters, ("RENAME", here, new), *[("LINDEX", new, 0)] * 200).plain()
+        self.assertEqual((replies[:2], len(replies[-1])), ([1, 1], 10_000))
+
+    def test_a_command_for_all_shards(self):
+        lists = [self.new_list(shard, 1) for shard in (0, 1)]
+        before = self.digests()
+        changes = [("FUNCTION", "LOAD", LIBRARY), ("SCRIPT", "FLUSH"), ("SWAPDB", 1, 2), ("FLUSHALL",)]
+        with StandaloneProxy(self.cluster.nodes) as proxy, proxy.connect() as client:
+            for change, key in itertools.product(changes, lists):
+                reply = run(client, *self.counters, change, ("RPUSH", key, b"x" * MB), *[("LRANGE", key, 0, -1)] * 400)
+                self.assertTrue(lacks_memory(reply), (change, reply.raw[:200]))
+                self.assertEqual(self.digests(), before)
+                self.assertEqual([ask(node, "FUNCTION", "LIST") for node in self.cluster.nodes], [[], []])
+            for count, change in enumerate(changes):
+                replies = run(client, *self.counters, change, *[("LINDEX", key, 0) for key in lists]).plain()
+                self.assertEqual(replies[:2], [count + 1] * 2)
+            self.assertEqual(client.ask("DBSIZE"), 0)
+
+    def test_xreadgroup_reads_all_streams_or_none(self):
+        for large in (0, 1):
+            keys = [self.cluster.new_key(shard) for shard in (0, 1)]
+            for shard, (node, key) in enumerate(zip(self.cluster.nodes, keys)):
+                ask(node, "XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
+                for _ in range(40 if shard == large else 1):
+                    ask(node, "XADD", key, "*", "f", b"x" * MB)
+            read = ("XREADGROUP", "GROUP", "g", "c", "COUNT")
+            self.assertRegex(pipeline(self.client, [(*read, 40, "STREAMS", *keys, ">", ">")])[0].raw, b"^-OOM ")
+            for node, key in zip(self.cluster.nodes, keys):
+                self.assertEqual(ask(node, "XPENDING", key, "g")[0], 0)
+            self.assertEqual(len(self.client.ask(*read, 1, "STREAMS", *keys, ">", ">")), 2)
+
+    def test_generated_transactions_run_whole_or_not_at_all(self):
+        keys = [self.new_list(shard, 1) for shard in (0, 1) * 3]
+        rng = random.Random(82)
+        committed = 0
+        for _ in range(100):
+            requests = []
+            for _ in range(rng.randint(2, 5)):
+                a, b = rng.sample(keys, 2)
+                requests += rng.choice([[("RPOPLPUSH", a, b)], [("RENAME", a, b)], [("COPY", a, b)],
+                                        [("LMPOP", 2, a, b, "LEFT")], [("DEL", a), ("RPUSH", a, b"x" * MB)],
+                                        [("LRANGE", a, 0, -1)] * rng.choice([1, 300]),
+                                        [("SETRANGE", a, 400 * MB, "x")]])
+            reply = run(self.client, *self.counters, *requests)
+            if not lacks_memory(reply):
+                committed += 1
+                self.assertFalse(reply.is_error or any(map(lacks_memory, reply.value)), reply.raw[:200])
+                self.assertEqual([one.plain() for one in reply.value[:2]], [committed] * 2)
+        self.assertTrue(20 < committed < 95, committed)
