@@ -188,11 +188,14 @@ class Cases(unittest.TestCase):
                 self.assertRegex(self.execute(client, *commands).value, b"^EXECABORT .*maxmemory")
                 self.assertEqual((client.ask("GET", "{a}"), list(client.info("keyspace"))), (b"0", ["db0"]))
 
-    def test_only_the_script_is_undone_after_a_change_of_functions(self):
+    def test_a_transaction_is_undone_with_its_change_of_functions_or_users(self):
         doomed = ("EVAL", "redis.call('INCR', 'n') while true do end", 0)
-        first, _, script, last = self.execute(self.client, ("INCR", "n"), ("FUNCTION", "FLUSH"), doomed,
-                                              ("INCR", "n")).plain()
-        self.assertEqual((first, script.is_error, last), (1, True, 2))
+        library = "#!lua name=undone\nredis.register_function('undone', function() end)"
+        for change in ("FUNCTION", "LOAD", library), ("ACL", "SETUSER", "undone"):
+            self.assertRegex(self.execute(self.client, ("INCR", "n"), change, doomed).value, b"^EXECABORT .*steps")
+        self.assertIsNone(self.client.ask("GET", "n"))
+        self.assertEqual(self.client.ask("FUNCTION", "LIST", "LIBRARYNAME", "undone"), [])
+        self.assertNotIn(b"undone", self.client.ask("ACL", "USERS"))
 
     def test_the_size_of_a_reply_counts_alike_in_both_protocols(self):
         self.client.ask("CONFIG", "SET", "script-steps-max", -1)
