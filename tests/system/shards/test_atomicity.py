@@ -398,9 +398,11 @@ class Limits(ThreeShards):
         self.assertEqual(self.ports[0].read().plain(), b"OK")
 
 
-class Crashes(unittest.TestCase):
+class CrashingShards(unittest.TestCase):
+    options = ()
+
     def setUp(self):
-        self.cluster = self.enterContext(Movable(2, 1, proxy=True))
+        self.cluster = self.enterContext(Movable(2, 1, self.options, proxy=True))
         self.here, self.there = self.cluster.new_key(0), self.cluster.new_key(1)
 
     def send(self, *commands):
@@ -415,6 +417,20 @@ class Crashes(unittest.TestCase):
                 return connection.info("raft").get(field) == value
         wait_for(has_value, f"{field}:{value}", 60)
 
+    def crash_participant(self, commands, until=("raft_halted_waits_for", "operator")):
+        node = self.cluster.nodes[1]
+        ask(node, "CONFIG", "SET", "data-memory-max", 0)  # the limit would prevent the crash
+        node.command[:0] = ["prlimit", f"--data={200 * MEGABYTE}"]
+        resource.prlimit(node.pid, resource.RLIMIT_DATA, (200 * MEGABYTE,) * 2)
+        with self.cluster.nodes[0].connect() as connection:
+            for words in transaction(*commands):
+                connection.send(*words)
+            self.await_info(node, *until)
+        del node.command[:2]
+        return node
+
+
+class Crashes(CrashingShards):
     def test_a_transaction_that_crashed_the_coordinator_is_refused(self):
         commands = ("INCR", self.here), ("INCR", self.there), ("DEBUG", "POISON", "KILL")
         with self.assertRaises((OSError, Closed)):
@@ -436,21 +452,20 @@ class Crashes(unittest.TestCase):
         for attempt in range(2):
             self.assertIsNone(pipeline(client, request)[-1].value, attempt)
 
-    def halt_participant(self, commands):
-        node = self.cluster.nodes[1]
-        ask(node, "CONFIG", "SET", "data-memory-max", 0)  # the limit would prevent the crash
-        node.command[:0] = ["prlimit", f"--data={200 * MEGABYTE}"]
-        resource.prlimit(node.pid, resource.RLIMIT_DATA, (200 * MEGABYTE,) * 2)
-        with self.cluster.nodes[0].connect() as connection:
-            for words in transaction(*commands):
-                connection.send(*words)
-            self.await_info(node, "raft_halted_waits_for", "operator")
-        del node.command[:2]
-        return node
+    @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
+    def test_a_crash_in_a_rehearsal_changes_no_shard(self):
+        commands = ("INCR", self.here), ("SETRANGE", self.there, 210 * MEGABYTE, "x")
+        self.crash_participant(commands, until=("raft_refused_commands", "1"))
+        self.assertRegex(self.send(*commands).raw, b"^-POISON")
+        self.assertEqual(self.send(("EXISTS", self.here), ("EXISTS", self.there)).plain(), [0, 0])
+
+
+class CrashesAfterTheDecision(CrashingShards):
+    options = ("--feature-level-max", "5")  # later levels rehearse SETRANGE
 
     @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
     def test_a_committed_part_waits_for_the_operator(self):
-        node = self.halt_participant([("SET", self.here, 1), ("SETRANGE", self.there, 210 * MEGABYTE, "x")])
+        node = self.crash_participant([("SET", self.here, 1), ("SETRANGE", self.there, 210 * MEGABYTE, "x")])
         node.stop()
         node.start()
         self.cluster.leaders()
@@ -459,7 +474,7 @@ class Crashes(unittest.TestCase):
     @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
     def test_a_request_whose_part_was_skipped_is_refused(self):
         commands = ("INCR", self.here), ("SETRANGE", self.there, 210 * MEGABYTE, "x")
-        node = self.halt_participant(commands)
+        node = self.crash_participant(commands)
         loss = ask(node, "CLUSTER", "POISON", "SHOW").decode()
         self.assertIn("another shard has committed", loss)
         ask(node, "CLUSTER", "POISON", "SKIP", loss.split()[-1])
