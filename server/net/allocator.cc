@@ -17,9 +17,10 @@ extern "C" void malloc_stats_print(void (*write)(void*, const char*), void* argu
     __attribute__((weak));
 
 // All threads and sizes share one arena. Otherwise the space that the clients' buffers once needed is lost to the data,
-// and a node with a memory limit fails long before it has used that much.
+// and a node with a memory limit fails long before it has used that much. The pieces of long strings get slabs of
+// two pages, because the metadata of one-page slabs take 3 % of their memory.
 extern "C" {
-const char* malloc_conf = "narenas:1,oversize_threshold:0";
+const char* malloc_conf = "narenas:1,oversize_threshold:0,slab_sizes:2048-2048:2|4096-4096:2";
 }
 
 namespace redraft::net {
@@ -84,7 +85,8 @@ void return_free_pages(std::uint64_t coming) {
       has_huge_pages.exchange(false)) {
     prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
   }
-  if (resident + coming < (lowest_since_purge + usable_memory) / 2) return;
+  // Close to the limit, one allocation can take all that is left, so deleted data must make room before that.
+  if (resident + coming < std::min((lowest_since_purge + usable_memory) / 2, usable_memory / 32 * 31)) return;
   mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
   lowest_since_purge = anonymous_bytes();
 }

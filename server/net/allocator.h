@@ -20,8 +20,8 @@ namespace redraft::net {
 [[nodiscard]] std::uint64_t heap_resident_bytes();
 
 // jemalloc keeps freed pages for ten seconds, and a container's limit counts them. `return_free_pages` returns them to
-// the system if the process, with `coming` more bytes, has used half of the memory that was free after the last time.
-// It takes one system call otherwise, and allocates nothing. Any thread may call it.
+// the system if the process, with `coming` more bytes, has used half of the memory that was free after the last time,
+// or is close to its limit. It takes one system call otherwise, and allocates nothing. Any thread may call it.
 void set_usable_memory(std::uint64_t bytes);
 void return_free_pages(std::uint64_t coming = 0);
 // Returns the resident memory that is not backed by files.

@@ -51,6 +51,8 @@ class MachineMemory {
   [[nodiscard]] std::uint64_t free_with_quarters(std::uint64_t share) const {
     return excess(free_ + own_bytes_ / 4 * share, own_bytes_ + new_bytes_);
   }
+  // Returns true if a snapshot's buffers and the entries that a leader may have in flight would barely fit together.
+  [[nodiscard]] bool is_exhausted() const { return known() && free_ < (std::uint64_t{16} << 20); }
   // Returns the memory for the data and one logged request together.
   [[nodiscard]] std::uint64_t capacity() const { return sampled_data_ + budget_ + own_bytes_ / 4; }
   // Returns the bound of each of the node's own queues, such as the uncommitted or the unapplied entries.

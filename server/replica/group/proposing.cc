@@ -63,7 +63,8 @@ bool Group::snapshot_iteration_lags() const {
   const store::Store& store = *state_.store();
   return store.walked_ahead() > machine_memory_.buffer_bytes() ||
          store.abandoned_bytes() > machine_memory_.budget() / 8 ||
-         (store.walking() && !serving_leader_ && machine_memory_.free_budget() == 0);
+         (store.walking() && !serving_leader_ &&
+          (machine_memory_.free_budget() == 0 || machine_memory_.is_exhausted()));
 }
 
 // Returns true if a write of `size` bytes fits within the limit on uncommitted bytes. With nothing uncommitted, a write

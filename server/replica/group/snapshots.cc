@@ -140,7 +140,8 @@ void Snapshots::turn(Time now, const Load& load) {
 // snapshot after a different fraction of the interval, which depends on its position among the members.
 bool Snapshots::due() const {
   if (wanted_ && entries_since_ != 0) return true;
-  return log_share() >= (index_.value == 0 ? first_share_ : 1) && !can_be_postponed();
+  if (log_share() < (index_.value == 0 ? first_share_ : 1)) return false;
+  return !can_be_postponed() && !node_.machine_memory().is_exhausted();
 }
 
 // Under a heavy write load, snapshots would follow each other without a pause and take half of the disk's bandwidth.
