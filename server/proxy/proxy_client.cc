@@ -202,8 +202,10 @@ bool ProxyClient::takes_requests() const {
 void ProxyClient::advance(std::uint64_t now_ms) {
   schedule();
   if (client_->in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
-  // A client that writes its whole pipeline before it reads would wait for ever.
-  if (!upstream_.lacks_memory || !is_writing() || takes_requests()) unstalled_ms_ = now_ms;
+  // A client that writes its whole pipeline before it reads would wait for ever. One that has stopped reading keeps
+  // memory for which the node's writes may be waiting.
+  const bool reads = std::exchange(last_unsent_, client_->unsent()) != client_->unsent();
+  if (!upstream_.lacks_memory || !is_writing() || (takes_requests() && reads)) unstalled_ms_ = now_ms;
   if (now_ms > unstalled_ms_ + kStalledMax_ms) give_up("it does not read its replies, and this node lacks memory");
   if (!done_ && !over()) for_each_leader([now_ms](LeaderConnection& leader) { leader.advance(now_ms); });
 }

@@ -224,6 +224,7 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
 
 void ClientBudget::tick(bool writes_wait) {
   if (!machine_.known()) return;
+  exhausted_s_ = machine_.is_automatic() && machine_.free_budget() == 0 ? exhausted_s_ + (writes_wait ? 1 : 0) : 0;
   const bool is_short = machine_.free_budget() == 0 || writes_wait ||
                         (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
   const bool is_half_used = machine_.free_budget() < machine_.budget() / 2;
@@ -276,7 +277,9 @@ void ClientBudget::evict_largest() {
   });
   machine_.sample();
   if (machine_.free_with_quarters(2) != 0) return;
-  std::ranges::stable_sort(holders, std::greater(), &Session::memory);
+  // Unread output counts four times, so that subscribers that lag are closed before their publisher.
+  const auto weight = [](const Session* session) { return session->memory() + 3 * session->unsent(); };
+  std::ranges::stable_sort(holders, std::greater(), weight);
   const std::uint64_t wanted = (machine_.free_with_quarters(3) == 0 ? 4 : 2) * machine_.buffer_bytes();
   std::uint64_t freed = 0;
   for (Session* const session : holders) {

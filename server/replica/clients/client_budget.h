@@ -54,8 +54,12 @@ class ClientBudget {
   // Call it once a second, after a sample. `writes_wait` means that writes wait for memory for their data.
   void tick(bool writes_wait);
   [[nodiscard]] std::size_t waiting() const { return waiting_.size() + throttled_.size(); }
+  // Returns true if writes have waited so long for the budget that closing stalled clients cannot have helped.
+  [[nodiscard]] bool stays_exhausted() const { return exhausted_s_ > kWriteWaitMax_s; }
 
  private:
+  static constexpr std::uint32_t kWriteWaitMax_s = 15;
+
   using Turn = BudgetUse::Turn;
   struct Waiter {
     SessionId session = kNoSession;
@@ -98,6 +102,7 @@ class ClientBudget {
   std::uint64_t progress_us_ = 0;       // when the first waiter became the first, or memory was last seen to drain
   std::size_t unsent_at_tick_ = 0;
   std::uint64_t noted_traffic_ = 0;  // the bytes of requests and replies that have been reported as growth
+  std::uint32_t exhausted_s_ = 0;    // how long writes have waited since any of the budget was free
   std::uint64_t next_eviction_us_ = 0;
 };
 

@@ -86,3 +86,18 @@ class Clients(unittest.TestCase):
             stalled.send_raw(command("LRANGE", "list", 0, -1))
             wait_for(lambda: peak(cluster.nodes[0]) > 340 * MB, "reply")
             self.assertEqual(len(fill(client, count=15_000)), 15_000)
+
+    def test_a_write_does_not_wait_forever_for_clients_that_are_never_closed(self):
+        with small_cluster(sizes=[256]) as (cluster, _), cluster.connect() as client, contextlib.ExitStack() as holders:
+            client.ask("DEL", *fill(client)[:3000])
+            for _ in range(900):
+                holder = holders.enter_context(cluster.nodes[0].connect())
+                holder.ask("CLIENT", "NO-EVICT", "ON")
+                for number in range(10):
+                    holder.ask("WATCH", b"%d" % number + b"k" * 20_000)
+                if (reply := client.call("SET", "k", "x" * 10_000)).is_error:
+                    break
+                client.ask("DEL", "k")
+            self.assertRegex(reply.raw, b"^-OOM .*free memory")
+            holders.close()
+            wait_for(lambda: not client.call("SET", "k", "x" * 10_000).is_error, "accepted write")

@@ -92,6 +92,11 @@ Group::Admission MemoryAdmission::admit(Session& session, const Command& command
     const std::uint64_t freed = commands::overwritten_bytes(*state_.store(), session.db, command, arguments);
     const std::uint64_t added = bytes_needed(demand, is_transaction);
     admission = group_.admit(added - std::min(added, freed), unproposed);
+    if (admission == Group::Admission::kWait && budget_.stays_exhausted() &&
+        added > group_.machine_memory().free_with_quarters(1)) {
+      refusals_.refuse(session, &command, ClientBudget::kRequestError);
+      return Group::Admission::kRefuse;
+    }
   }
   if (admission == Group::Admission::kRefuse)
     refusals_.refuse(session, &command,
