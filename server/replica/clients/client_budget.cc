@@ -21,6 +21,7 @@ constexpr std::uint64_t kShortPatience_us = 200'000;
 constexpr std::uint64_t kLongPatience_us = 5'000'000;
 constexpr std::uint64_t kEvictionInterval_us = 1000;
 constexpr std::size_t kThrottledPerTurn = 32;
+constexpr std::uint64_t kFreeBytesPerInputByte = 16;
 
 // Returns true if the session's memory will be freed without any action of its client.
 bool waits_for_node(const Session& session) {
@@ -64,13 +65,19 @@ void ClientBudget::connected(Session& session) {
 }
 
 void ClientBudget::received(Session& session, std::size_t bytes) {
+  // The last bytes of a request cause copies of all of it.
+  bytes = std::max(bytes, std::min<std::size_t>(session.input.size(), kSmallBytes));
   machine_.note_growth(3 * bytes);
-  if (machine_.free_budget() != 0 || group_.applying() || session.address().on_link) return;
+  // Requests are copied again when they run, and no client can be closed before the turn ends.
+  turn_input_bytes_ += bytes;
+  const bool fits = turn_input_bytes_ < machine_.free_budget() / kFreeBytesPerInputByte;
+  if (fits || group_.applying() || session.address().on_link) return;
   host_.pause_reading(session);
   throttled_.push_back(session.id());
 }
 
 void ClientBudget::resume_throttled() {
+  turn_input_bytes_ = 0;
   for (std::size_t left = std::min(throttled_.size(), kThrottledPerTurn); left > 0; --left) {
     Session* const session = sessions_.find(throttled_.front());
     throttled_.pop_front();

@@ -103,6 +103,7 @@ class ClientBudget {
   std::size_t unsent_at_tick_ = 0;
   std::uint64_t noted_traffic_ = 0;  // the bytes of requests and replies that have been reported as growth
   std::uint32_t exhausted_s_ = 0;    // how long writes have waited since any of the budget was free
+  std::uint64_t turn_input_bytes_ = 0;
   std::uint64_t next_eviction_us_ = 0;
 };
 

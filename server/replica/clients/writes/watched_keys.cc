@@ -49,6 +49,7 @@ void WatchedKeys::watch(Session& session, Arguments arguments) {
     if (!databases_[session.db][std::string(key)].watchers.insert(session.id()).second) continue;
     describe(session, session.watched.emplace_back(Watched{std::string(key), seen}), description);
     session.budget.watched_bytes += 2 * key.size();
+    group_.machine_memory().note_growth(2 * key.size());
     proxied_.key_watched(session);
   }
   proxied_.describe_watches(session, description.take());
