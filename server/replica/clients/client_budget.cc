@@ -29,6 +29,13 @@ bool waits_for_node(const Session& session) {
          !session.waits() && session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
 }
 
+// Among clients of similar size, those that have stalled or leave output unread are closed before those that work, such
+// as the publisher whose subscribers lag.
+std::size_t eviction_weight(const Session* session) {
+  if (session->budget.stalled_s != 0) return 4 * session->memory();
+  return session->memory() / (waits_for_node(*session) ? 2 : 1) + 3 * session->unsent();
+}
+
 std::size_t request_bytes(const Session& session) {
   return session.input.size() + session.transaction.commands.size() + session.arena.size();
 }
@@ -284,9 +291,7 @@ void ClientBudget::evict_largest() {
   });
   machine_.sample();
   if (machine_.free_with_quarters(2) != 0) return;
-  // Unread output counts four times, so that subscribers that lag are closed before their publisher.
-  const auto weight = [](const Session* session) { return session->memory() + 3 * session->unsent(); };
-  std::ranges::stable_sort(holders, std::greater(), weight);
+  std::ranges::stable_sort(holders, std::greater(), eviction_weight);
   const std::uint64_t wanted = (machine_.free_with_quarters(3) == 0 ? 4 : 2) * machine_.buffer_bytes();
   std::uint64_t freed = 0;
   for (Session* const session : holders) {
