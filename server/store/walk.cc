@@ -205,8 +205,12 @@ bool Store::walk(std::string& to, std::size_t bytes) {
       // The walk may shrink the object, which must not change the count if the object is no longer part of it.
       const std::int64_t memory = shared_.memory;
       const bool done = object.walk(shared_.walked, bytes);
-      if (object.abandoned) shared_.memory = memory;
+      const bool is_deleted = object.abandoned;
+      if (is_deleted) shared_.memory = memory;
       if (done) walked_object();
+      // New writes may have taken the value's space. Most values are freed within this slice, before anything counts.
+      constexpr std::size_t kSlice = 1024;
+      if (done && is_deleted) free_some(kSlice);
     } else {
       walk_leaves(bytes);
     }

@@ -285,6 +285,17 @@ TEST(MemoryBudget, ADeletedValueThatASnapshotStillNeedsIsNotCounted) {
   EXPECT_EQ(node.store().used_memory(), 0U);
 }
 
+// New writes have taken the space of these values, so the data would exceed maxmemory.
+TEST(MemoryBudget, DeletedValuesAreNotCountedAgainWhenTheSnapshotHasWrittenThem) {
+  BudgetedStore node;
+  fill_every_type(node);
+  node.store().begin_walk();
+  node.apply({"DEL", "string", "list", "set", "hash", "zset", "stream", "array", "hll"});
+  node.store().free_some(100'000);
+  for (std::string piece; node.store().walk(piece);) ASSERT_EQ(node.store().used_memory(), 0U);
+  EXPECT_EQ(node.store().used_memory(), 0U);
+}
+
 TEST(MemoryBudget, AGrantForAnotherLimitIsIgnored) {
   BudgetedStore node;
   node.allow(10);
