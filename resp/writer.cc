@@ -72,6 +72,14 @@ std::uint64_t Writer::nominal_size(std::string_view replies, std::uint64_t per_e
   return counts.elements * per_element + counts.string_bytes;
 }
 
+void Writer::rollback(Deferred deferred) {
+  constexpr std::size_t kFreedFrom = std::size_t{1} << 20;
+  const bool is_worth_a_copy = out_->size() >= kFreedFrom + 8 * deferred.offset_;
+  out_->resize(deferred.offset_);
+  if (is_worth_a_copy) out_->shrink_to_fit();
+  counts_ = deferred.counts_;
+}
+
 void Writer::raw(std::string_view reply) {
   const Counts counts = count(reply);
   counts_.elements += counts.elements;

@@ -76,11 +76,8 @@ class Writer {
     resp3() ? insert(deferred, '%', pairs) : insert(deferred, '*', 2 * pairs);
   }
   void end_push(Deferred deferred, std::size_t count) { insert(deferred, resp3() ? '>' : '*', count); }
-  // Forgets everything written since `defer()`, e.g. to answer an error instead.
-  void rollback(Deferred deferred) {
-    out_->resize(deferred.offset_);
-    counts_ = deferred.counts_;
-  }
+  // Forgets everything written since `defer()`, e.g. to answer an error instead. A large reply's memory is freed.
+  void rollback(Deferred deferred);
 
   // Bytes that are a complete RESP reply already.
   void raw(std::string_view reply);

@@ -116,6 +116,17 @@ TEST(Writer, RollbackAndChangeOfProtocol) {
             "$-1\r\n_\r\n");
 }
 
+TEST(Writer, RollbackFreesALargeReply) {
+  std::string out;
+  Writer writer(out, Writer::Protocol::kResp2);
+  writer.null();
+  const Writer::Deferred start = writer.defer();
+  writer.bulk(std::string(std::size_t{4} << 20, 'x'));
+  writer.rollback(start);
+  EXPECT_EQ(out, "$-1\r\n");
+  EXPECT_LT(out.capacity(), 1024U);
+}
+
 TEST(ReplyReader, ReadsWhatTheWriterWrites) {
   const auto write = [](Writer& w) {
     w.attribute(1);

@@ -84,7 +84,7 @@ std::uint64_t MachineMemory::script_bytes() const {
 }
 
 std::string MachineMemory::describe_shortage() const {
-  return fmt::format("it uses {} MB of the {} MB that its machine allows", process_.used_bytes() >> 20,
+  return fmt::format("it uses {} MB of the {} MB that its machine allows", process_.footprint_bytes >> 20,
                      process_.usable_memory_bytes >> 20);
 }
 
