@@ -2,13 +2,15 @@
 
 import itertools
 import random
+import tempfile
 import unittest
 
-from cluster import StandaloneProxy
+from cluster import RedisServer, StandaloneProxy, wait_for
 from memory.machines import (MB, assert_alive, fill_list, lacks_memory, machine, needs_small_process, pipeline,
                              small_cluster, transaction)
 from shards.routing import Movable
 from shards.sharded import ask
+from tls.certificates import Authority, SecureCluster, SecureConnection
 
 LIBRARY = "#!lua name=lib\nredis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
 
@@ -47,6 +49,32 @@ class OneShard(unittest.TestCase):
             self.assertTrue(lacks_memory(run(other, *calls)))
             self.assertEqual(run(other, *calls[:2]).plain(), [b"lib", b"x" * MB])
             cluster.wait_equal()
+
+    def test_a_tls_client_and_a_redis_replica_through_failovers(self):
+        authority = Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("server")
+        cluster = SecureCluster(authority, options=("--election-timeout", "2000"))
+        for node in cluster.nodes:
+            node.environment = machine(256)
+        with cluster, RedisServer("--repl-diskless-load", "swapdb") as redis, redis.connect() as replica:
+            for count in (1, 2, 3):
+                leader, source = cluster.wait_leader(), cluster.followers()[0]
+                replica.ask("REPLICAOF", "NO", "ONE")
+                replica.ask("REPLICAOF", source.host, source.port)
+                wait_for(lambda: replica.info("replication")["master_link_status"] == "up", "an online replica")
+                with SecureConnection(leader.tls_port, authority.context("server")) as client:
+                    client.ask("SET", "large", b"x" * MB)
+                    load = ("FUNCTION", "LOAD", "REPLACE", LIBRARY)
+                    self.assertEqual(run(client, ("INCR", "n"), load, ("GET", "large")).plain()[0], count)
+                    refused = run(client, ("INCR", "n"), ("FUNCTION", "FLUSH"), *[("GET", "large")] * 400)
+                    self.assertTrue(lacks_memory(refused))
+                    client.ask("SET", "mark", count)
+                wait_for(lambda: replica.ask("GET", "mark") == b"%d" % count, "the last write at the replica")
+                self.assertEqual((int(replica.ask("GET", "n")), len(replica.ask("FUNCTION", "LIST"))), (count, 1))
+                assert_alive(cluster.nodes)
+                leader.kill()
+                leader.start()
+                cluster.wait_equal()
 
 
 @needs_small_process
