@@ -19,6 +19,18 @@ constexpr std::size_t kRelayUnsentMax = std::size_t{64} << 20;
 // drops the messages and disconnects its subscribers.
 constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
 
+// It is not inlined, so that a write without notifications does not pay for its stack frame.
+[[gnu::noinline]] void publish_key_event(PubSub& pubsub, std::string_view name, std::string_view key, std::uint32_t db,
+                                         std::uint32_t bits) {
+  const std::string number = std::to_string(db);
+  if ((bits & event_bit('K')) != 0) {
+    pubsub.publish("__keyspace@" + number + "__:" + std::string(key), name, false);
+  }
+  if ((bits & event_bit('E')) != 0) {
+    pubsub.publish("__keyevent@" + number + "__:" + std::string(name), key, false);
+  }
+}
+
 }  // namespace
 
 Events::Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
@@ -196,14 +208,7 @@ void Events::observe_keys() {
 void Events::notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) {
   if (event_bits_ == 0 || (event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
   recent_channels_.keyspace_event(now_.monotonic_us);
-  if (!pubsub_.any()) return;
-  const std::string number = std::to_string(db);
-  if ((event_bits_ & event_bit('K')) != 0) {
-    pubsub_.publish("__keyspace@" + number + "__:" + std::string(key), name, false);
-  }
-  if ((event_bits_ & event_bit('E')) != 0) {
-    pubsub_.publish("__keyevent@" + number + "__:" + std::string(name), key, false);
-  }
+  if (pubsub_.any()) publish_key_event(pubsub_, name, key, db, event_bits_);
 }
 
 // The channels and payloads are described at redis.io/docs/latest/develop/pubsub/subkeyspace-notifications.
