@@ -161,7 +161,9 @@ void ProxyClient::exchange() {
   if (client_gone_) {
     to_client().clear();
   } else {
+    const bool begins_write = !is_writing();
     client_->write(to_client());
+    if (begins_write) write_size_ = client_->unsent();
     client_->read(takes_requests());
   }
   if (was_unread && !unread()) schedule();
@@ -188,7 +190,10 @@ void ProxyClient::set_held(std::size_t bytes) {
 // Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.
 bool ProxyClient::unread() const {
   if (upstream_.lacks_memory && is_writing()) return true;
-  return router_ ? router_->unread() : own_.proxied().unread();
+  // A node that lacks memory closes stalled clients, so it must see progress during a long write. Reading at half of
+  // the client's rate makes the next write shorter.
+  const std::size_t tolerated = (write_size_ - std::min(write_size_, client_->unsent())) / 2;
+  return router_ ? router_->unread(tolerated) : own_.proxied().unread(tolerated);
 }
 
 bool ProxyClient::takes_requests() const {

@@ -53,8 +53,8 @@ bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
   return stream_.output.size() > bytes_max || (much && (!may_send() || !queue_.empty() || stream_.held_back));
 }
 
-bool ProxiedConnection::unread() const {
-  return to_client_.size() > std::max<std::uint64_t>(kUnreadMax, bytes_in_ - bytes_in_when_read_);
+bool ProxiedConnection::unread(std::size_t tolerated_bytes) const {
+  return to_client_.size() > std::max<std::uint64_t>({kUnreadMax, tolerated_bytes, bytes_in_ - bytes_in_when_read_});
 }
 
 void ProxiedConnection::set_client_unread(bool unread) {

@@ -101,7 +101,7 @@ class ProxiedConnection {
   //
   // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
   // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
-  [[nodiscard]] bool unread() const;
+  [[nodiscard]] bool unread(std::size_t tolerated_bytes = 0) const;
   // Tells whether the client is not reading its replies. With several shards only the router knows that.
   void set_client_unread(bool unread);
   // While memory is lacking, a long reply is passed on as it arrives, also in a session.

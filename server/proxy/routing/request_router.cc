@@ -88,9 +88,9 @@ bool RequestRouter::full(std::size_t bytes_max) const {
 }
 
 // Held messages do not count, because they wait for a reply that has yet to be read.
-bool RequestRouter::unread() const {
+bool RequestRouter::unread(std::size_t tolerated_bytes) const {
   const std::size_t readable = replies_.size() - replies_.held_push_bytes();
-  return readable > std::max<std::uint64_t>(ProxiedConnection::kUnreadMax, bytes_in_since_read_);
+  return readable > std::max<std::uint64_t>({ProxiedConnection::kUnreadMax, tolerated_bytes, bytes_in_since_read_});
 }
 
 void RequestRouter::advance(std::uint64_t now_ms) {

@@ -42,7 +42,7 @@ class RequestRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool half_closed() const { return half_closed_; }
   [[nodiscard]] bool over() const { return over_; }
   [[nodiscard]] bool full(std::size_t bytes_max) const;
-  [[nodiscard]] bool unread() const;
+  [[nodiscard]] bool unread(std::size_t tolerated_bytes = 0) const;
   [[nodiscard]] std::size_t held() const { return grouper_.rest().size() + group_bytes_ + replies_.size(); }
 
  private:

@@ -87,6 +87,14 @@ class Clients(unittest.TestCase):
             wait_for(lambda: peak(cluster.nodes[0]) > 340 * MB, "reply")
             self.assertEqual(len(fill(client, count=15_000)), 15_000)
 
+    def test_the_node_sees_the_progress_of_a_client_behind_a_proxy(self):
+        """The proxy takes the first 64 MB at once. If it then paused, the node would close the client as stalled."""
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as observer:
+            fill_list(client, "list", 120)
+            client.send("LRANGE", "list", 0, -1)
+            client.file.read(48 * MB)
+            wait_for(lambda: int(observer.info("stats")["total_net_output_bytes"]) > 80 * MB, "progress at the node")
+
     def test_a_write_does_not_wait_forever_for_clients_that_are_never_closed(self):
         with small_cluster(sizes=[256]) as (cluster, _), cluster.connect() as client, contextlib.ExitStack() as holders:
             client.ask("DEL", *fill(client)[:3000])
