@@ -70,7 +70,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   LeaderConnection own_;
   std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;
-  std::size_t held_ = 0;  // this client's share of upstream_.held
+  std::size_t held_ = 0;        // this client's share of upstream_.held
   std::size_t write_size_ = 0;  // the unsent bytes when the present write began
   std::size_t last_unsent_ = 0;
   std::uint64_t unstalled_ms_ = 0;
