@@ -33,7 +33,11 @@ bool waits_for_node(const Session& session) {
 // as the publisher whose subscribers lag.
 std::size_t eviction_weight(const Session* session) {
   if (session->budget.stalled_s != 0) return 4 * session->memory();
-  return session->memory() / (waits_for_node(*session) ? 2 : 1) + 3 * session->unsent();
+  // The socket has not been offered this turn's replies yet, so a short one is no sign of a slow client.
+  const std::size_t unsent = session->unsent();
+  const bool lags = session->subscribed() || session->output_at_host != 0 || unsent > Session::kUnsentMin;
+  if (lags) return session->memory() + 3 * unsent;
+  return session->memory() / (unsent != 0 || waits_for_node(*session) ? 2 : 1);
 }
 
 std::size_t request_bytes(const Session& session) {
