@@ -45,7 +45,10 @@ std::size_t request_bytes(const Session& session) {
 }
 
 void free_empty_buffers(Session& session) {
-  if (session.input.empty()) session.input.reset();
+  if (session.input.empty()) {
+    session.input.reset();
+    session.parser.reset();
+  }
   for (std::string* const buffer : {&session.output(), &session.arena, &session.transaction.commands}) {
     if (buffer->empty()) buffer->shrink_to_fit();
   }
