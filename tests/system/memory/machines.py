@@ -1,18 +1,28 @@
 """Clusters on machines that kill a process when it exceeds their memory, as containers do (small_machine.c)."""
 
 import contextlib
+import dataclasses
 import itertools
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import BUILD, SANITIZED, Proxied, StandaloneProxy
-from resp import Connection, command
+from resp import AGGREGATES, Closed, Connection, command
 
 KB, MB = 1 << 10, 1 << 20
 ELEMENT = b"e" * 10_000
 needs_small_process = unittest.skipIf(SANITIZED, "a sanitizer needs more memory")
 _numbers = itertools.count()
+
+
+@dataclasses.dataclass
+class Summary:
+    """The size of a reply in bytes, its text if it is an error, and the errors among its elements."""
+
+    size: int = 0
+    error: bytes = b""
+    nested_errors: list = dataclasses.field(default_factory=list)
 
 
 def machine(megabytes):
@@ -49,6 +59,35 @@ def pipeline(client, requests):
     return [client.read() for _ in requests]
 
 
+def skim(client):
+    """Reads a reply without keeping it, since hundreds of clients may receive large ones at once."""
+    summary, missing = Summary(), 1
+    while missing:
+        line = client.file.readline()
+        if not line.endswith(b"\n"):
+            raise Closed(f"connection to port {client.port} closed")
+        kind, rest = line[:1], line[1:-2]
+        if kind == b"-" and summary.size == 0:
+            summary.error = rest
+        elif kind == b"-":
+            summary.nested_errors.append(rest)
+        summary.size += len(line)
+        missing += AGGREGATES[kind] * max(int(rest), 0) - 1 if kind in AGGREGATES else -1
+        if kind in (b"$", b"=") and rest != b"-1":
+            end = summary.size + int(rest) + 2
+            while summary.size < end:
+                if not (piece := client.file.read(min(end - summary.size, 256 * KB))):
+                    raise Closed(f"connection to port {client.port} closed inside a reply")
+                summary.size += len(piece)
+    return summary
+
+
+def skim_pipeline(client, requests):
+    """Returns the Summary of the last reply."""
+    client.send_raw(b"".join(command(*words) for words in requests))
+    return [skim(client) for _ in requests][-1]
+
+
 def transaction(*requests):
     return [("MULTI",), *requests, ("EXEC",)]
 
@@ -78,7 +117,7 @@ def all_at_once(port, count, requests):
     """Sends the requests on each of `count` connections. Returns the error or the size of each last reply."""
     def run(_):
         with Connection(port, timeout=120) as client:
-            reply = pipeline(client, requests)[-1]
-        return reply.value if reply.is_error else len(reply.raw)
+            reply = skim_pipeline(client, requests)
+        return reply.error or reply.size
     with ThreadPoolExecutor(count) as pool:
         return list(pool.map(run, range(count)))

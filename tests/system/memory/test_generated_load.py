@@ -13,7 +13,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import BUILD, StandaloneProxy, fresh_seed, wait_for
-from memory.machines import KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, transaction
+from memory.machines import (KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, skim_pipeline,
+                             transaction)
 from resp import Closed
 from sessions.failures import raft_info
 from shards.sharded import Sharded, ask, call
@@ -72,16 +73,16 @@ def run_client(rng, proxy, generated, requests):
             queued = [("LPOP", "tickets"), *[rng.choice(LARGEST)] * rng.choice([1, 1, 1, 3, 30])]
             batch = [choose()] if rng.random() < 0.6 else transaction(*rng.sample(queued, len(queued)))
             try:
-                reply = pipeline(client, batch)[-1]
+                reply = skim_pipeline(client, batch)
             except Closed:
                 if MACHINE_MB <= 256:
                     raise
                 return popped, doubtful + 1  # a crash cuts a reply above 64 MiB (docs/reference/clients.md)
             if len(batch) == 1:
                 continue
-            assert b"-OOM " not in reply.raw[1:], "a transaction has run without one of its commands"
-            popped += not reply.is_error
-            doubtful += reply.raw.startswith(b"-INDOUBT")
+            assert not any(error.startswith(b"OOM ") for error in reply.nested_errors), "a transaction has run in part"
+            popped += not reply.error
+            doubtful += reply.error.startswith(b"INDOUBT")
     return popped, doubtful
 
 
