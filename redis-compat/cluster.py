@@ -89,7 +89,24 @@ def free_ports(count):
 
 def fresh_seed():
     """Returns REDRAFT_SEED, or else draws a seed. A failure prints that seed in the command that repeats the test."""
-    return int(os.environ.setdefault("REDRAFT_SEED", str(random.SystemRandom().randrange(100_000))))
+    if "REDRAFT_SEED" not in os.environ:
+        os.environ["REDRAFT_SEED"] = str(random.SystemRandom().randrange(100_000))
+        print(f"  REDRAFT_SEED={os.environ['REDRAFT_SEED']}", flush=True)  # a killed suite prints no such command
+    return int(os.environ["REDRAFT_SEED"])
+
+
+def remove_or_keep(directory: Path, has_failed: bool) -> None:
+    """Removes a cluster's files, or keeps them after a failure. Kept files must not occupy the memory that later tests
+    need, so they move to the usual temporary directory and leave a symbolic link."""
+    def special_files(folder: str, names: list[str]) -> list[str]:
+        return [name for name in names if not (Path(folder, name).is_file() or Path(folder, name).is_dir())]
+
+    if not has_failed and not os.environ.get("KEEP"):
+        shutil.rmtree(directory, ignore_errors=True)
+    elif directory.parent == Cluster.parent_directory and not directory.is_symlink():
+        kept = shutil.copytree(directory, Path(tempfile.gettempdir(), directory.name), ignore=special_files)
+        shutil.rmtree(directory)
+        directory.symlink_to(kept)
 
 
 def die_with_parent():
@@ -279,8 +296,7 @@ class Cluster:
         for node in self.nodes:
             node.stop()
         Cluster.live.remove(self)
-        if kind is None and not os.environ.get("KEEP"):
-            shutil.rmtree(self.directory, ignore_errors=True)
+        remove_or_keep(self.directory, kind is not None)
 
     def start(self):
         for node in self.nodes:

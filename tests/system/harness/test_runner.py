@@ -64,6 +64,31 @@ class Runner(unittest.TestCase):
         _, output = self.run_suite(methods, "--only", test_id)
         self.assertEqual(output.splitlines()[-1], "0 passed, 1 failed, 0 skipped")
 
+    def test_a_killed_suite_has_printed_its_seed(self):
+        status, output = self.run_suite("""
+            def test_is_killed(self):
+                from cluster import fresh_seed
+                os.environ.pop("REDRAFT_SEED", None)
+                fresh_seed()
+                os.kill(os.getpid(), signal.SIGKILL)
+            """)
+        self.assertEqual(status, -9)
+        self.assertRegex(output, r"REDRAFT_SEED=\d+")
+
+    def test_the_files_of_a_failed_cluster_leave_the_memory(self):
+        self.run_suite("""
+            def test_fails(self):
+                import pathlib, tempfile
+                from cluster import Cluster
+                Cluster.parent_directory, tempfile.tempdir = pathlib.Path.cwd() / "memory", os.getcwd()
+                Cluster.parent_directory.mkdir()
+                with Cluster(1):
+                    self.fail()
+            """)
+        link, = (self.directory / "memory").iterdir()
+        self.assertEqual(link.readlink().parent, self.directory)
+        self.assertTrue((link / "node1.log").read_text())
+
     def test_a_suite_over_its_limit_fails_and_its_processes_end(self):
         status, output = self.run_suite("""
             def test_hangs(self):

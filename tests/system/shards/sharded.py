@@ -1,13 +1,11 @@
 """Sharded clusters of real nodes, for any suite: `from shards.sharded import Sharded`."""
 
 import collections
-import os
-import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
-from cluster import PEER_PORT_OFFSET, SERVER, SLOWDOWN, Cluster, Process, free_ports, wait_for
+from cluster import PEER_PORT_OFFSET, SERVER, SLOWDOWN, Cluster, Process, free_ports, remove_or_keep, wait_for
 from resp import Closed
 
 SLOTS = 16384
@@ -94,8 +92,7 @@ class Sharded:
         for node in self.started:
             node.kill()
         Cluster.live.remove(self)
-        if kind is None and not os.environ.get("KEEP"):
-            shutil.rmtree(self.directory, ignore_errors=True)
+        remove_or_keep(self.directory, kind is not None)
 
     @property
     def nodes(self):
