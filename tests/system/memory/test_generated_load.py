@@ -124,7 +124,8 @@ class GeneratedLoad(unittest.TestCase):
                                                                    ">")])
         while more := fill(client):
             self.keys += more
-        for _ in range(rng.choice([0, 4 * ELEMENTS])):  # so that some large writes are admitted
+        # Free space admits some large writes. The large keys of earlier seeds may have left fewer small ones than that.
+        for _ in range(min(len(self.keys), rng.choice([0, 4 * ELEMENTS]))):
             client.ask("DEL", self.keys.pop(0))
 
     def run_seed(self, cluster, proxy, seed, rng):
