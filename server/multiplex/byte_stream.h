@@ -47,6 +47,8 @@ class ByteStream {
   virtual void finish() = 0;
   // For a stream of a link, returns a time at or shortly before the link's last input. Otherwise returns 0.
   [[nodiscard]] virtual std::uint64_t link_heard_ms() const { return 0; }
+  // Returns true if the other side would accept the unsent bytes, but the stream's link is busy.
+  [[nodiscard]] virtual bool waits_for_link() const { return false; }
 
  protected:
   [[nodiscard]] Owner& owner() const { return *owner_; }

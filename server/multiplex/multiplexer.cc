@@ -119,6 +119,7 @@ class Multiplexer::Stream final : public ByteStream {
   }
 
   [[nodiscard]] std::uint64_t link_heard_ms() const override { return link_ != nullptr ? link_->heard_ms_ : heard_ms_; }
+  [[nodiscard]] bool waits_for_link() const override { return unsent() > 0 && credit_ > 0; }
 
   void leave_link() {
     heard_ms_ = link_->heard_ms_;

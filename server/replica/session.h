@@ -256,6 +256,8 @@ class Session {
   bool half_closed = false;   // half-closed: the host has read all that the client will ever send
   bool write_failed = false;  // the socket cannot be written to any more
   bool admin = false;         // one of the few that are admitted past maxclients
+  // Its output waits for the link that it shares with other clients, and not for its own client. Set once a second.
+  bool waits_for_link = false;
 
   // Both sides write these.
   bool output_reported = false;  // Host::output_ready was called in this turn

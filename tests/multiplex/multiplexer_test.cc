@@ -128,6 +128,18 @@ TEST_F(MultiplexerTest, AStreamThatIsNotReadHoldsOnlyItsCreditAndDelaysNoOther) 
   EXPECT_EQ(served_[0].end, End::kFinished);
 }
 
+TEST_F(MultiplexerTest, OnlyAStreamThatIsReadWaitsForABusyLink) {
+  for (int i = 0; i < 50; ++i) open().send(std::string(1'000'000, 'x'));
+  transfer();
+  served_[0].stream->read(false);
+  for (int i = 0; i < 30; ++i) transfer();
+  ASSERT_GT(clients_[0].stream->unsent(), 0U);
+  EXPECT_FALSE(clients_[0].stream->waits_for_link());
+  EXPECT_TRUE(clients_[25].stream->waits_for_link());
+  settle();
+  EXPECT_FALSE(clients_[25].stream->waits_for_link());
+}
+
 TEST_F(MultiplexerTest, AShortWriteOvertakesTheLongOnesOfOtherStreams) {
   for (int i = 0; i < 50; ++i) open().send(std::string(200'000, 'x'));
   open().send("PING");

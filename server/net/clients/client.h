@@ -90,6 +90,7 @@ class Client final : private multiplex::ByteStream::Owner {
 
   [[nodiscard]] bool closed() const { return socket_ == nullptr && stream_ == nullptr; }
   [[nodiscard]] bool on_link() const { return session_.address().on_link; }
+  [[nodiscard]] bool waits_for_link() const { return stream_ != nullptr && stream_->waits_for_link(); }
   [[nodiscard]] uv_loop_t* loop() const { return socket_->handle.loop; }
 
   // Whether an I/O thread reads and writes the socket (io/threads.h).

@@ -473,7 +473,8 @@ void Clients::sweep(std::uint64_t now_us) {
   const std::uint64_t now_ms = now_us / 1000;
   io_.update_offloading();
   for (const auto& [number, client] : by_number_) {
-    const replica::Session& session = client->session();
+    replica::Session& session = client->session();
+    session.waits_for_link = client->waits_for_link();
     client->shrink_buffers();
     if (client->finished() || is_stuck(*client)) {
       leaving_.push_back(number);

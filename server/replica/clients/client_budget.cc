@@ -13,8 +13,9 @@ namespace {
 
 constexpr std::size_t kLargeHolderBytes = std::size_t{256} << 10;
 constexpr std::size_t kSmallHolderBytes = std::size_t{8} << 10;
-// A holder has stalled if it moves less than this fraction of its memory in a second.
+// A holder has stalled if it moves less than this fraction of its memory in a second, and less than kPromptBytes.
 constexpr std::uint64_t kProgressPerSecond = 32;
+constexpr std::uint64_t kPromptBytes = std::uint64_t{1} << 20;
 constexpr std::uint32_t kStalledMax_s = 2;
 // How long the first waiter waits for memory that nobody frees. Stalled clients are closed before the longer time.
 constexpr std::uint64_t kShortPatience_us = 200'000;
@@ -27,6 +28,11 @@ constexpr std::uint64_t kFreeBytesPerInputByte = 16;
 bool waits_for_node(const Session& session) {
   return session.unsent() <= Session::kUnsentMin && session.output_at_host == 0 && !session.idle() &&
          !session.waits() && session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
+}
+
+// Returns the bytes that a session must exceed in a second. A client is not to blame for its share of a busy link.
+std::uint64_t required_progress(const Session& session) {
+  return session.waits_for_link ? 0 : std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
 }
 
 // Among clients of similar size, those that have stalled or leave output unread are closed before those that work, such
@@ -256,7 +262,7 @@ void ClientBudget::tick(bool writes_wait) {
     const std::size_t memory = session.memory();
     held += memory;
     const std::uint64_t total = session.traffic.bytes_in() + session.bytes_out;
-    const bool moves = total - std::exchange(session.budget.moved_bytes, total) > memory / kProgressPerSecond;
+    const bool moves = total - std::exchange(session.budget.moved_bytes, total) > required_progress(session);
     const bool matters = memory >= (is_half_used ? kSmallHolderBytes : kLargeHolderBytes) || session.id() == receiver_;
     const bool stalls = matters && !moves && !waits_for_node(session);
     session.budget.stalled_s = stalls ? session.budget.stalled_s + 1 : 0;
@@ -264,7 +270,7 @@ void ClientBudget::tick(bool writes_wait) {
   });
   evict_stalled(stalled);
   const std::size_t unsent = host_.unsent_to_clients();
-  if (unsent + kPayloadMax < std::exchange(unsent_at_tick_, unsent)) progress_us_ = now_.monotonic_us;
+  if (unsent + kPromptBytes < std::exchange(unsent_at_tick_, unsent)) progress_us_ = now_.monotonic_us;
   // The size of some memory is not known: half-written replies, large requests, and the copies of snapshots.
   const StateMachine& state = group_.state();
   if (unsent > kPayloadMax || !waiting_.empty() || state.fragments().bytes() != 0 || group_.snapshots().busy()) return;

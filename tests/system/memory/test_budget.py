@@ -1,11 +1,13 @@
 """Large requests and replies share one budget, and cost memory only on their client's node."""
 
 import contextlib
+import subprocess
+import time
 import unittest
 
 from cluster import wait_for
-from memory.machines import (MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process, peak,
-                             pipeline, small_cluster, transaction)
+from memory.machines import (ELEMENT, MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process,
+                             peak, pipeline, skim, small_cluster, transaction)
 from resp import Closed, Connection, command
 from shards.routing import Movable
 from shards.sharded import ask
@@ -94,6 +96,19 @@ class Clients(unittest.TestCase):
             client.send("LRANGE", "list", 0, -1)
             client.file.read(48 * MB)
             wait_for(lambda: int(observer.info("stats")["total_net_output_bytes"]) > 80 * MB, "progress at the node")
+
+    def test_a_long_reply_arrives_whole_over_a_slow_network_while_another_waits(self):
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, cluster.connect() as other:
+            fill_list(client, "list", 170)
+            slow.send("LRANGE", "list", 0, -1)
+            self.assertEqual(slow.file.readline(), b"*17000\r\n")
+            other.send("LRANGE", "list", 0, -1)
+            began = time.monotonic()
+            for number in range(17_000):
+                if number < 2000:  # the network carries 4 MB in each of the first five seconds
+                    time.sleep(max(0, began + number / 400 - time.monotonic()))
+                self.assertEqual(slow.read().value, ELEMENT)
+            self.assertEqual(skim(other).error, b"")
 
     def test_a_write_does_not_wait_forever_for_clients_that_are_never_closed(self):
         with small_cluster(sizes=[256]) as (cluster, _), cluster.connect() as client, contextlib.ExitStack() as holders:
