@@ -246,7 +246,7 @@ class Session {
   [[nodiscard]] resp::Writer& writer() { return writer_; }
   [[nodiscard]] const resp::Writer& writer() const { return writer_; }
   [[nodiscard]] std::size_t unsent() const { return output_.size() - output_sent + output_at_host; }
-  static constexpr std::size_t kUnsentMin = std::size_t{64} << 10;  // this many unsent bytes never hold a session
+  static constexpr std::size_t kUnsentMin = std::size_t{64} << 10;  // see Backpressure::unsent_allowance
 
   // The host writes these.
   void* host_client = nullptr;  // the host's own object for the connection, while that is open

@@ -27,7 +27,7 @@ void Backpressure::hold_for_log(Session& session) {
 // closed. ClientBudget bounds both exceptions.
 bool Backpressure::hold_slow_reader(Session& session) {
   const std::size_t unsent = session.unsent();
-  if (unsent <= Session::kUnsentMin) {
+  if (unsent == 0 || unsent <= unsent_allowance(group_.machine_memory())) {
     session.traffic.caught_up();
     return false;
   }

@@ -18,6 +18,12 @@ class Backpressure {
 
   explicit Backpressure(const ClientServices& services);
 
+  // Returns how many bytes of replies every client may leave unsent. They need no admission, so the amount is small
+  // while the clients' budget is used up. Otherwise hundreds of pipelines would exceed the budget together.
+  [[nodiscard]] static std::size_t unsent_allowance(const MachineMemory& machine) {
+    return machine.free_budget() != 0 ? Session::kUnsentMin : Session::kUnsentMin / 4;
+  }
+
   // Holds a session whose next write does not fit into the log pipeline, and stops reading its socket.
   void hold_for_log(Session& session);
   // Holds the session and returns true if it has too many unsent replies. The host reports when it has sent those

@@ -4,6 +4,7 @@ import contextlib
 import subprocess
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import wait_for
 from memory.machines import (ELEMENT, MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process,
@@ -97,18 +98,30 @@ class Clients(unittest.TestCase):
             client.file.read(48 * MB)
             wait_for(lambda: int(observer.info("stats")["total_net_output_bytes"]) > 80 * MB, "progress at the node")
 
-    def test_a_long_reply_arrives_whole_over_a_slow_network_while_another_waits(self):
+    def test_a_long_reply_arrives_whole_while_another_waits(self):
         with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, cluster.connect() as other:
             fill_list(client, "list", 170)
-            slow.send("LRANGE", "list", 0, -1)
-            self.assertEqual(slow.file.readline(), b"*17000\r\n")
-            other.send("LRANGE", "list", 0, -1)
-            began = time.monotonic()
-            for number in range(17_000):
-                if number < 2000:  # the network carries 4 MB in each of the first five seconds
-                    time.sleep(max(0, began + number / 400 - time.monotonic()))
-                self.assertEqual(slow.read().value, ELEMENT)
+            self.read_list_slowly(slow, 17_000, lambda: other.send("LRANGE", "list", 0, -1))
             self.assertEqual(skim(other).error, b"")
+
+    def test_a_reply_that_fills_the_budget_arrives_whole_beside_many_pipelines(self):
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, ThreadPoolExecutor() as pool:
+            fill_list(client, "list", 210)
+            client.ask("SET", "value", ELEMENT * 3)
+            load = ["redis-benchmark", "-p", str(cluster.proxy.port), *"-c 600 -P 8 -n 60000 GET value".split()]
+            others = self.read_list_slowly(slow, 21_000, lambda: pool.submit(subprocess.check_output, load, timeout=99))
+            self.assertIn(b"requests completed", others.result())
+
+    def read_list_slowly(self, client, length, meanwhile):
+        """Reads as over a network that carries 4 MB in each of the first five seconds. Returns `meanwhile()`."""
+        client.send("LRANGE", "list", 0, -1)
+        self.assertEqual(client.file.readline(), b"*%d\r\n" % length)
+        result, began = meanwhile(), time.monotonic()
+        for number in range(length):
+            if number < 2000:
+                time.sleep(max(0, began + number / 400 - time.monotonic()))
+            self.assertEqual(client.read().value, ELEMENT)
+        return result
 
     def test_a_write_does_not_wait_forever_for_clients_that_are_never_closed(self):
         with small_cluster(sizes=[256]) as (cluster, _), cluster.connect() as client, contextlib.ExitStack() as holders:

@@ -8,6 +8,7 @@
 #include "base/out_of_memory.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
+#include "server/replica/clients/backpressure.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/shards/request_keys.h"
@@ -16,8 +17,6 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::size_t kPrefetchScanMax = 128;  // the most pending requests that one call of `prefetch` examines
-// A run of reads ends after this many bytes of replies, so that backpressure can stop a client that does not read them.
-constexpr std::size_t kRunReplyBytesMax = Session::kUnsentMin;
 
 // Returns true for a transaction or script call, of which an earlier attempt with the same CLIENT ONCE id may have
 // written even though this attempt runs as a read.
@@ -150,7 +149,8 @@ std::optional<std::size_t> Reads::run_simple(Session& session) {
   commands::Context context = begin_execution(session, first, random);
   std::vector<std::string_view>& arguments = nested_arguments();
   const std::uint64_t outer = std::exchange(running_.session, session.id());
-  const std::size_t output_max = session.output().size() + kRunReplyBytesMax;
+  // The run ends at this size, so that backpressure can stop a client that does not read its replies.
+  const std::size_t output_max = session.output().size() + Backpressure::unsent_allowance(group_.machine_memory());
   const std::uint64_t memory = context.memory_left;
   std::uint64_t begin_ns = host_.measure_ns();
   const Pushes::Running running(pushes_);
