@@ -6,9 +6,13 @@
 #include <cstdint>
 
 namespace redraft {
+namespace {
+
+constexpr std::size_t kPiece = std::size_t{256} << 10;  // a multiple of every page size
+
+}  // namespace
 
 void grow_buffer(std::string& buffer, std::size_t size, const std::function<void()>& yield) {
-  constexpr std::size_t kPiece = std::size_t{256} << 10;  // a multiple of every page size
   // The allocator reuses smaller buffers, and page faults would cost more than a second copy does.
   constexpr std::size_t kReleasedFrom = std::size_t{8} << 20;
   if (size <= buffer.capacity()) return;
@@ -25,6 +29,19 @@ void grow_buffer(std::string& buffer, std::size_t size, const std::function<void
     for (; yield && yielded_at + kPiece <= larger.size(); yielded_at += kPiece) yield();
   }
   buffer.swap(larger);
+}
+
+void release_sent(std::string& buffer, std::size_t from, std::size_t to) {
+  // A shorter buffer is soon sent, and its reuse would cause page faults.
+  constexpr std::size_t kReleasedFrom = std::size_t{32} << 20;
+  if (buffer.size() < kReleasedFrom) return;
+  const std::size_t first = kPiece - reinterpret_cast<std::uintptr_t>(buffer.data()) % kPiece;
+  const auto boundary = [first](std::size_t offset) {
+    return first + (std::max(offset, first) - first) / kPiece * kPiece;
+  };
+  const std::size_t begin = boundary(from);
+  const std::size_t end = boundary(to);
+  if (begin < end) madvise(buffer.data() + begin, end - begin, MADV_DONTNEED);
 }
 
 }  // namespace redraft

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/grow_buffer.h"
 #include "base/planted.h"
 
 namespace redraft::multiplex {
@@ -58,7 +59,9 @@ class Multiplexer::Stream final : public ByteStream {
 
   void take_turn() {
     if (unsent() == 0) return;  // the other side has closed the stream
+    const std::size_t from = sent_;
     sent_ += send_frame(std::string_view(output_).substr(sent_));
+    release_sent(output_, from, sent_);
     if (unsent() == 0) {
       discard_output();
       if (sending_ == Sending::kFinished) append_header(link_->output_, FrameKind::kFinish, id_);

@@ -12,6 +12,8 @@
 #include <string>
 #include <utility>
 
+#include "base/grow_buffer.h"
+
 namespace redraft::net {
 namespace {
 
@@ -356,6 +358,7 @@ void Client::written(uv_write_t* request, int status) noexcept {
     self->clients_.output_ready(*self);  // the next flush updates the count of unsent bytes
     if (status >= 0) {
       self->wrote(done->writing);
+      release_sent(done->bytes, done->written, done->written + done->writing);
       done->written += done->writing;
       done->sealed.clear();
       if (done->left() > 0) return self->write_more(std::move(done));

@@ -8,6 +8,8 @@
 #include <exception>
 #include <utility>
 
+#include "base/grow_buffer.h"
+
 namespace redraft::net::io {
 namespace {
 
@@ -265,6 +267,7 @@ std::size_t Thread::send(Socket& socket, std::string_view bytes) {
 
 void Thread::wrote(Socket& socket, std::size_t size) {
   if (socket.write_failed_) return;
+  if (socket.sent_ >= size) release_sent(socket.output_, socket.sent_ - size, socket.sent_);
   if (socket.sent_ == socket.output_.size()) {
     socket.output_.clear();
     socket.sent_ = 0;

@@ -6,7 +6,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import wait_for
+from cluster import THREADS, wait_for
 from memory.machines import (ELEMENT, MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process,
                              peak, pipeline, skim, small_cluster, transaction)
 from resp import Closed, Connection, command
@@ -111,6 +111,17 @@ class Clients(unittest.TestCase):
             load = ["redis-benchmark", "-p", str(cluster.proxy.port), *"-c 600 -P 8 -n 60000 GET value".split()]
             others = self.read_list_slowly(slow, 21_000, lambda: pool.submit(subprocess.check_output, load, timeout=99))
             self.assertIn(b"requests completed", others.result())
+
+    def test_the_sent_part_of_a_reply_is_freed(self):
+        for options in ((), THREADS):
+            with small_cluster(*options, sizes=[512]) as (cluster, client), cluster.connect() as direct:
+                fill_list(client, "list", 200)
+                for reader in (client, direct):
+                    reader.send("LRANGE", "list", 0, -1)
+                    reader.file.readline()
+                    self.assertTrue(all(reader.read().value == ELEMENT for _ in range(10_000)))
+                    wait_for(lambda: cluster.nodes[0].rss() < 370 * MB, "release of the sent half")
+                    self.assertTrue(all(reader.read().value == ELEMENT for _ in range(10_000)))
 
     def read_list_slowly(self, client, length, meanwhile):
         """Reads as over a network that carries 4 MB in each of the first five seconds. Returns `meanwhile()`."""
