@@ -17,6 +17,8 @@ constexpr std::size_t kSmallHolderBytes = std::size_t{8} << 10;
 constexpr std::uint64_t kProgressPerSecond = 32;
 constexpr std::uint64_t kPromptBytes = std::uint64_t{1} << 20;
 constexpr std::uint32_t kStalledMax_s = 2;
+// Clients are served only between long commands, so a second counts only after this many event loop iterations.
+constexpr std::uint64_t kTurnsPerSecondMin = 8;
 // How long the first waiter waits for memory that nobody frees. Stalled clients are closed before the longer time.
 constexpr std::uint64_t kShortPatience_us = 200'000;
 constexpr std::uint64_t kLongPatience_us = 5'000'000;
@@ -208,6 +210,7 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
 }
 
 void ClientBudget::release(const std::function<void(Session&)>& resume) {
+  ++turns_since_judged_;
   end_turns();
   resume_throttled();
   // Small requests and replies are not reported one by one, but there may be thousands of them.
@@ -215,7 +218,11 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
   if (traffic - noted_traffic_ > kLargeHolderBytes)
     machine_.note_growth(std::min(excess(traffic, std::exchange(noted_traffic_, traffic)), machine_.buffer_bytes()));
   if (machine_.free_with_quarters(1) == 0) evict_largest();
+  const std::uint64_t turn_us = excess(now_.monotonic_us, last_turn_us_);
+  last_turn_us_ = now_.monotonic_us;
   if (waiting_.empty()) return;
+  // No reply drains during a long command, so that time does not use up the patience of the waiters.
+  progress_us_ = std::min(now_.monotonic_us, progress_us_ + excess(turn_us, kShortPatience_us));
   if (receiver_ == kNoSession) machine_.sample();
   const Slice slice(host_);
   for (std::size_t left = waiting_.size(); left > 0 && !slice.over(); --left, end_turns()) {
@@ -255,12 +262,15 @@ void ClientBudget::tick(bool writes_wait) {
   const bool is_short = machine_.free_budget() == 0 || writes_wait ||
                         (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
   const bool is_half_used = machine_.free_budget() < machine_.budget() / 2;
+  const bool judges = turns_since_judged_ >= kTurnsPerSecondMin;
+  if (judges) turns_since_judged_ = 0;
   std::uint64_t held = 0;
   std::vector<Session*> stalled;
   sessions_.for_each([&](Session& session) {
     if (is_half_used) free_empty_buffers(session);
     const std::size_t memory = session.memory();
     held += memory;
+    if (!judges) return;
     const std::uint64_t total = session.traffic.bytes_in() + session.bytes_out;
     const bool moves = total - std::exchange(session.budget.moved_bytes, total) > required_progress(session);
     const bool matters = memory >= (is_half_used ? kSmallHolderBytes : kLargeHolderBytes) || session.id() == receiver_;

@@ -105,6 +105,8 @@ class ClientBudget {
   std::uint32_t exhausted_s_ = 0;    // how long writes have waited since any of the budget was free
   std::uint64_t turn_input_bytes_ = 0;
   std::uint64_t next_eviction_us_ = 0;
+  std::uint64_t last_turn_us_ = 0;
+  std::uint64_t turns_since_judged_ = 0;  // event loop iterations since the progress of clients was last checked
 };
 
 }  // namespace redraft::replica

@@ -10,6 +10,7 @@ from cluster import THREADS, wait_for
 from memory.machines import (ELEMENT, MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process,
                              peak, pipeline, skim, small_cluster, transaction)
 from resp import Closed, Connection, command
+from sessions.failures import raft_info
 from shards.routing import Movable
 from shards.sharded import ask
 
@@ -103,6 +104,19 @@ class Clients(unittest.TestCase):
             fill_list(client, "list", 170)
             self.read_list_slowly(slow, 17_000, lambda: other.send("LRANGE", "list", 0, -1))
             self.assertEqual(skim(other).error, b"")
+
+    def test_a_long_command_neither_closes_a_reader_nor_fails_a_waiter(self):
+        def wait_and_block():
+            other.send("LRANGE", "list", 0, -1)
+            wait_for(lambda: raft_info(cluster.nodes[0])["raft_clients_waiting_for_memory"] == "1", "waiting client")
+            with cluster.nodes[0].connect() as blocker:
+                self.assertIn(pipeline(blocker, requests)[-1].plain(), ([None] * 3, b"OK"))
+        long_read = transaction(*[("EVAL_RO", "for i = 1, 2e8 do end", 0)] * 3)
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, cluster.connect() as other:
+            fill_list(client, "list", 170)
+            for requests in (long_read, [("DEBUG", "SLEEP", 6)]):
+                self.read_list_slowly(slow, 17_000, wait_and_block)
+                self.assertEqual(skim(other).error, b"")
 
     def test_a_reply_that_fills_the_budget_arrives_whole_beside_many_pipelines(self):
         with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, ThreadPoolExecutor() as pool:
