@@ -246,9 +246,8 @@ bool Clients::is_stuck(Client& client) {
 }
 
 void Clients::count_input(Client& client) {
-  const std::size_t now = client.unparsed_bytes();
-  unparsed_bytes_ += now - client.counted_bytes;
-  client.counted_bytes = now;
+  const std::size_t unparsed = client.unparsed_bytes();
+  unparsed_bytes_ += unparsed - std::exchange(client.counted_bytes, unparsed);
 }
 
 // Queues a client whose incomplete request must wait for client-memory-max. Clients are queued in order of arrival, and
