@@ -32,11 +32,6 @@ bool waits_for_node(const Session& session) {
          !session.waits() && session.budget.name_bytes + session.budget.watched_bytes < kLargeHolderBytes;
 }
 
-// Returns the bytes that a session must exceed in a second. A client is not to blame for its share of a busy link.
-std::uint64_t required_progress(const Session& session) {
-  return session.waits_for_link ? 0 : std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
-}
-
 // Among clients of similar size, those that have stalled or leave output unread are closed before those that work, such
 // as the publisher whose subscribers lag.
 std::size_t eviction_weight(const Session* session) {
@@ -50,6 +45,25 @@ std::size_t eviction_weight(const Session* session) {
 
 std::size_t request_bytes(const Session& session) {
   return session.input.size() + session.transaction.commands.size() + session.arena.size();
+}
+
+std::uint64_t newly_moved_bytes(const Session& session) {
+  return session.traffic.bytes_in() + session.bytes_out - session.budget.moved_bytes;
+}
+
+std::uint64_t bytes_moved_by_large_transfers(Sessions& sessions) {
+  std::uint64_t moved = 0;
+  sessions.for_each([&](const Session& session) {
+    if (request_bytes(session) + session.unsent() >= kLargeHolderBytes) moved += newly_moved_bytes(session);
+  });
+  return moved;
+}
+
+// A client is not to blame for its small share of a busy network. A slow client that holds up all other large transfers
+// leaves the network idle.
+bool makes_progress(const Session& session, bool network_is_busy) {
+  if (network_is_busy) return newly_moved_bytes(session) != 0 || session.waits_for_link;
+  return newly_moved_bytes(session) > std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
 }
 
 void free_empty_buffers(Session& session) {
@@ -264,6 +278,7 @@ void ClientBudget::tick(bool writes_wait) {
   const bool is_half_used = machine_.free_budget() < machine_.budget() / 2;
   const bool judges = turns_since_judged_ >= kTurnsPerSecondMin;
   if (judges) turns_since_judged_ = 0;
+  const bool network_is_busy = judges && bytes_moved_by_large_transfers(sessions_) > kPromptBytes;
   std::uint64_t held = 0;
   std::vector<Session*> stalled;
   sessions_.for_each([&](Session& session) {
@@ -271,8 +286,8 @@ void ClientBudget::tick(bool writes_wait) {
     const std::size_t memory = session.memory();
     held += memory;
     if (!judges) return;
-    const std::uint64_t total = session.traffic.bytes_in() + session.bytes_out;
-    const bool moves = total - std::exchange(session.budget.moved_bytes, total) > required_progress(session);
+    const bool moves = makes_progress(session, network_is_busy);
+    session.budget.moved_bytes += newly_moved_bytes(session);
     const bool matters = memory >= (is_half_used ? kSmallHolderBytes : kLargeHolderBytes) || session.id() == receiver_;
     const bool stalls = matters && !moves && !waits_for_node(session);
     session.budget.stalled_s = stalls ? session.budget.stalled_s + 1 : 0;

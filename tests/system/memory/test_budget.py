@@ -4,11 +4,12 @@ import contextlib
 import subprocess
 import time
 import unittest
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
-from cluster import THREADS, wait_for
+from cluster import THREADS, Cluster, StandaloneProxy, wait_for
 from memory.machines import (ELEMENT, MB, all_at_once, fill, fill_list, lacks_memory, machine, needs_small_process,
-                             peak, pipeline, skim, small_cluster, transaction)
+                             peak, pipeline, skim, skim_pipeline, small_cluster, transaction)
+from proxy.link_relay import LinkRelay
 from resp import Closed, Connection, command
 from sessions.failures import raft_info
 from shards.routing import Movable
@@ -104,6 +105,30 @@ class Clients(unittest.TestCase):
             fill_list(client, "list", 170)
             self.read_list_slowly(slow, 17_000, lambda: other.send("LRANGE", "list", 0, -1))
             self.assertEqual(skim(other).error, b"")
+
+    def test_prompt_clients_that_share_a_slow_network_are_not_closed(self):
+        cluster = Cluster(1, ("--election-timeout", "5000"))
+        cluster.nodes[0].environment = machine(512)
+        with LinkRelay(cluster.nodes[0]) as relay, cluster, StandaloneProxy([relay.port]) as proxy, \
+                cluster.connect() as client:
+            fill_list(client, "list", 40)
+            relay.slow_down(2 * MB, seconds=8)
+            sizes = all_at_once(proxy.port, 12, [("LRANGE", "list", 0, -1)])
+            self.assertEqual([size for size in sizes if not isinstance(size, int) or size < 40_000_000], [])
+            self.assertLessEqual(relay.slow_bytes, 0)
+
+    def test_a_client_that_reads_slowly_is_closed_for_the_others(self):
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as slow, cluster.connect() as other, \
+                ThreadPoolExecutor() as pool:
+            fill_list(client, "list", 170)
+            slow.send("LRANGE", "list", 0, -1)
+            slow.file.readline()
+            reply = pool.submit(skim_pipeline, other, [("LRANGE", "list", 0, -1)])
+            with contextlib.suppress(OSError):
+                while not wait([reply], timeout=0.1).done:
+                    slow.file.read(50_000)
+            self.assertEqual(reply.result().error, b"")
+            self.assertEqual(client.info("stats")["evicted_clients"], "1")
 
     def test_a_long_command_neither_closes_a_reader_nor_fails_a_waiter(self):
         def wait_and_block():

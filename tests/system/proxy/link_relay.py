@@ -1,9 +1,10 @@
-"""A relay in front of a node's client port, which resets or stalls the links of proxies."""
+"""A relay in front of a node's client port, which resets, stalls or slows the links of proxies."""
 
 import contextlib
 import socket
 import struct
 import threading
+import time
 
 from cluster import PEER_PORT_OFFSET, free_ports
 
@@ -19,6 +20,7 @@ class LinkRelay:
         self.pairs, self.accepted = [], 0
         self.flowing = threading.Event()
         self.flowing.set()
+        self.slow_bytes, self.bytes_per_second = 0, 1
         threading.Thread(target=self.accept, daemon=True).start()
 
     def __enter__(self):
@@ -50,10 +52,16 @@ class LinkRelay:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
                 self.flowing.wait()
+                if self.slow_bytes > 0:
+                    self.slow_bytes -= len(data)
+                    time.sleep(len(data) / self.bytes_per_second)
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             if pair["ends_together"]:
                 sink.shutdown(socket.SHUT_RDWR)
+
+    def slow_down(self, bytes_per_second, seconds):
+        self.bytes_per_second, self.slow_bytes = bytes_per_second, bytes_per_second * seconds
 
     def reset(self, sides=("proxy", "node")):
         """The side that is not named notices nothing."""
