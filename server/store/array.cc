@@ -16,12 +16,6 @@ auto array_chunk_for(Chunks& chunks, std::uint64_t index) {
   return above == chunks.begin() ? above : std::prev(above);
 }
 
-void put_array_part(std::string& to, std::uint64_t object, const ArrayChunk& chunk) {
-  std::string body;
-  chunk.encode(body);
-  put_part(to, object, body);
-}
-
 }  // namespace
 
 Array::Cursor::Cursor(const Array& array, std::uint64_t from, std::uint64_t to)
@@ -65,7 +59,7 @@ void Array::uncount_chunk(const ArrayChunk& chunk) {
 }
 
 void Array::before_change(ArrayChunk& chunk) {
-  if (must_copy(chunk.epoch)) put_array_part(shared_.walked, id(), chunk);
+  if (must_copy(chunk.epoch)) put_part(shared_, id(), chunk.encode());
   chunk.epoch = shared_.epoch;
 }
 
@@ -220,11 +214,7 @@ void Array::encode(std::string& to) const {
   std::string part;
   write_header(part);
   put_bytes(to, part);
-  for (const auto& [first, chunk] : chunks_) {
-    part.clear();
-    chunk.encode(part);
-    put_bytes(to, part);
-  }
+  for (const auto& [first, chunk] : chunks_) put_bytes(to, chunk.encode());
 }
 
 Status Array::decode(std::string_view from) {
@@ -250,7 +240,7 @@ bool Array::walk(std::string& to, std::size_t bytes_max) {
     if (at->second.epoch >= shared_.epoch) continue;
     walk_next_ = at->first;
     if (to.size() - begin >= bytes_max) return false;
-    put_array_part(to, id(), at->second);
+    put_part(shared_, id(), at->second.encode());
     at->second.epoch = shared_.epoch;
   }
   return true;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "server/store/record_splitter.h"
+
 namespace redraft::store {
 
 std::size_t ArrayChunk::memory() const {
@@ -69,13 +71,15 @@ void ArrayChunk::shrink_if_sparse() {
   if (count() * 3 < indexes_.capacity() || bytes() * 3 + kSlackBytes < values_.capacity()) shrink();
 }
 
-void ArrayChunk::encode(std::string& to) const {
+RecordBody ArrayChunk::encode() const {
+  RecordBody to;
   std::uint64_t following = 0;
   for (std::size_t at = 0; at < count(); ++at) {
     put_number(to, indexes_[at] - following);
     put_bytes(to, value(at));
     following = indexes_[at] + 1;
   }
+  return to;
 }
 
 bool ArrayChunk::decode(std::string_view from) {
@@ -85,7 +89,9 @@ bool ArrayChunk::decode(std::string_view from) {
     std::string_view text;
     if (!take_number(from, gap) || !take_bytes(from, text)) return false;
     if (following > kIndexMax || gap > kIndexMax - following || !can_insert(text.size())) return false;
-    insert(following + gap, text);
+    const bool is_long = text.size() > kBytesMax;  // it is the chunk's only element
+    insert(following + gap, is_long ? std::string_view() : text);
+    if (is_long) append_from_record(values_, text);
     following += gap + 1;
   }
   shrink();

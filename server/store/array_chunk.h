@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/store/part.h"
+#include "server/store/record_body.h"
 
 namespace redraft::store {
 
@@ -50,7 +51,7 @@ class ArrayChunk {
   // Releases spare capacity.
   void shrink();
 
-  void encode(std::string& to) const;
+  [[nodiscard]] RecordBody encode() const;
   // Fills an empty chunk. Returns false if the bytes are malformed or hold no element.
   [[nodiscard]] bool decode(std::string_view from);
 

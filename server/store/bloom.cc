@@ -170,7 +170,7 @@ void Bloom::add(const BloomHash& hash) {
 
 char* Bloom::change_page(std::size_t number) {
   Page& page = pages_[number];
-  if (must_copy(page.epoch)) write_part(shared_.walked, number);
+  if (must_copy(page.epoch)) write_part(number);
   page.epoch = shared_.epoch;
   if (page.bytes == nullptr) page.bytes = std::make_unique<char[]>(page.size);
   return page.bytes.get();
@@ -227,11 +227,11 @@ void Bloom::begin_walk(std::string& to) {
   walk_next_ = 0;
 }
 
-void Bloom::write_part(std::string& to, std::size_t number) const {
-  std::string body;
+void Bloom::write_part(std::size_t number) const {
+  RecordBody body;
   put_number(body, number);
-  if (!pages_[number].is_zero()) body += pages_[number].view();
-  put_part(to, id(), body);
+  if (!pages_[number].is_zero()) body.append(pages_[number].view());
+  put_part(shared_, id(), body);
 }
 
 bool Bloom::walk(std::string& to, std::size_t bytes_max) {
@@ -241,7 +241,7 @@ bool Bloom::walk(std::string& to, std::size_t bytes_max) {
     if (walk_next_ == end) return false;
     if (pages_[walk_next_].epoch >= shared_.epoch) continue;
     if (to.size() - begin >= bytes_max) return false;
-    write_part(to, walk_next_);
+    write_part(walk_next_);
     pages_[walk_next_].epoch = shared_.epoch;
   }
   return true;

@@ -103,7 +103,7 @@ class Bloom final : public Object {
 
   void remember_bytes(std::size_t layer, std::uint64_t offset, std::uint64_t count) const;
   [[nodiscard]] char* change_page(std::size_t number);
-  void write_part(std::string& to, std::size_t number) const;
+  void write_part(std::size_t number) const;
 
   BloomShape shape_;
   std::vector<std::size_t> first_pages_;  // for each layer, its first index in `pages_`

@@ -63,7 +63,7 @@ class Collection : public Object {
   [[nodiscard]] bool walk(std::string& to, std::size_t bytes_max) override {
     if (form_ != Form::kTable) return true;
     return Parts::walk(table_->trie, table_->walk_from, shared_.epoch, to, bytes_max,
-                       [&](Leaf& leaf) { write_leaf(to, leaf); });
+                       [&](Leaf& leaf) { write_leaf(leaf); });
   }
   [[nodiscard]] Status restore_part(std::string_view from) override {
     return Parts::restore(table_->trie, from, shared_.hash_seed, shared_.epoch, [&](std::string_view& rest) {
@@ -158,7 +158,7 @@ class Collection : public Object {
     return item;
   }
   void before_change(Leaf& leaf) {
-    if (must_copy(leaf.epoch) && leaf.count > 0) write_leaf(shared_.walked, leaf);
+    if (must_copy(leaf.epoch) && leaf.count > 0) write_leaf(leaf);
     leaf.epoch = shared_.epoch;
   }
 
@@ -190,9 +190,7 @@ class Collection : public Object {
   // A small block's: its header and what the allocator rounds up.
   static constexpr std::int64_t kBlockBytes = 8;
 
-  void write_leaf(std::string& to, Leaf& leaf) const {
-    Parts::write(to, id(), table_->trie, leaf, shared_.hash_seed, Traits::put);
-  }
+  void write_leaf(Leaf& leaf) const { Parts::write(shared_, id(), table_->trie, leaf, Traits::put); }
 };
 
 }  // namespace redraft::store

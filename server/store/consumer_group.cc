@@ -66,8 +66,8 @@ void ConsumerGroup::remember_delivery(StreamId id) const {
 
 // ---- Parts
 
-void ConsumerGroup::write(std::string& to, const std::string& body) const {
-  put_part(to, stream_.id(), body);
+void ConsumerGroup::write(const RecordBody& body) const {
+  put_part(stream_.shared_, stream_.id(), body);
 }
 
 void ConsumerGroup::before_change() {
@@ -77,7 +77,7 @@ void ConsumerGroup::before_change() {
       group.order_ = order;
     });
   }
-  if (stream_.must_copy(epoch_)) write(stream_.shared_.walked, head_part());
+  if (stream_.must_copy(epoch_)) write(head_part());
   epoch_ = stream_.shared_.epoch;
 }
 
@@ -89,30 +89,32 @@ void ConsumerGroup::before_change(Consumer& consumer) {
       changed.active_ms = active_ms;
     });
   }
-  if (stream_.must_copy(consumer.epoch)) write(stream_.shared_.walked, consumer_part(consumer));
+  if (stream_.must_copy(consumer.epoch)) write(consumer_part(consumer));
   consumer.epoch = stream_.shared_.epoch;
 }
 
 auto ConsumerGroup::before_chunk() {
   return [this](Chunk& chunk) {
-    if (stream_.must_copy(chunk.epoch)) write(stream_.shared_.walked, pending_part(chunk));
+    if (stream_.must_copy(chunk.epoch)) write(pending_part(chunk));
     chunk.epoch = stream_.shared_.epoch;
   };
 }
 
-std::string ConsumerGroup::head_part() const {
-  std::string body(1, kHead);
+RecordBody ConsumerGroup::head_part() const {
+  RecordBody body;
+  body.push_back(kHead);
   put_number(body, number_);
   put_bytes(body, name_);
-  put_id(body, last_id_);
+  put_id(body.text(), last_id_);
   put_number(body, static_cast<std::uint64_t>(entries_read_));
   put_number(body, next_consumer_);
   if (order_ != 0) put_number(body, order_);
   return body;
 }
 
-std::string ConsumerGroup::consumer_part(const Consumer& consumer) const {
-  std::string body(1, kConsumer);
+RecordBody ConsumerGroup::consumer_part(const Consumer& consumer) const {
+  RecordBody body;
+  body.push_back(kConsumer);
   put_number(body, number_);
   put_number(body, consumer.number);
   put_bytes(body, consumer.name);
@@ -121,13 +123,14 @@ std::string ConsumerGroup::consumer_part(const Consumer& consumer) const {
   return body;
 }
 
-std::string ConsumerGroup::pending_part(const Chunk& chunk) const {
+RecordBody ConsumerGroup::pending_part(const Chunk& chunk) const {
   const bool ordered = std::ranges::any_of(chunk.items, [](const Delivery& delivery) { return delivery.order != 0; });
-  std::string body(1, ordered ? kOrderedPending : kPending);
+  RecordBody body;
+  body.push_back(ordered ? kOrderedPending : kPending);
   put_number(body, number_);
   put_number(body, chunk.items.size());
   for (const Delivery& delivery : chunk.items) {
-    put_id(body, delivery.id);
+    put_id(body.text(), delivery.id);
     put_number(body, delivery.delivered_ms);
     put_number(body, delivery.count);
     put_number(body, delivery.consumer == nullptr ? 0 : delivery.consumer->number);
@@ -293,7 +296,7 @@ bool ConsumerGroup::walk(std::string& to, std::size_t bytes_max) {
   const Epoch epoch = stream_.shared_.epoch;
   const auto full = [&] { return to.size() - begin >= bytes_max; };
   if (walked_ == Walked::kHead) {
-    if (std::exchange(epoch_, epoch) < epoch) write(to, head_part());
+    if (std::exchange(epoch_, epoch) < epoch) write(head_part());
     walked_ = Walked::kConsumers;
   }
   if (walked_ == Walked::kConsumers) {
@@ -302,7 +305,7 @@ bool ConsumerGroup::walk(std::string& to, std::size_t bytes_max) {
         walk_consumer_ = at->first;
         return false;
       }
-      if (std::exchange(at->second->epoch, epoch) < epoch) write(to, consumer_part(*at->second));
+      if (std::exchange(at->second->epoch, epoch) < epoch) write(consumer_part(*at->second));
     }
     walked_ = Walked::kPending;
   }
@@ -313,7 +316,7 @@ bool ConsumerGroup::walk(std::string& to, std::size_t bytes_max) {
         walk_pending_ = at->first;
         return false;
       }
-      if (std::exchange(at->second.epoch, epoch) < epoch) write(to, pending_part(at->second));
+      if (std::exchange(at->second.epoch, epoch) < epoch) write(pending_part(at->second));
     }
     walked_ = Walked::kAll;
   }

@@ -10,6 +10,7 @@
 #include "server/store/breather.h"
 #include "server/store/id_list.h"
 #include "server/store/part.h"
+#include "server/store/record_body.h"
 #include "server/store/stream_id.h"
 
 namespace redraft::store {
@@ -120,10 +121,10 @@ class ConsumerGroup {
   void before_change();
   void before_change(Consumer& consumer);
   [[nodiscard]] auto before_chunk();
-  [[nodiscard]] std::string head_part() const;
-  [[nodiscard]] std::string consumer_part(const Consumer& consumer) const;
-  [[nodiscard]] std::string pending_part(const Chunk& chunk) const;
-  void write(std::string& to, const std::string& body) const;
+  [[nodiscard]] RecordBody head_part() const;
+  [[nodiscard]] RecordBody consumer_part(const Consumer& consumer) const;
+  [[nodiscard]] RecordBody pending_part(const Chunk& chunk) const;
+  void write(const RecordBody& body) const;
   void put_pending(const Delivery& delivery);
   void own(Consumer* consumer, StreamId id);
   void disown(Consumer* consumer, StreamId id);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/hex.h"
+#include "server/store/body_hash.h"
 #include "server/store/store.h"
 
 // The replicated state as a few bytes: all of it at once for DEBUG DIGEST and tests, in ranges for an audit.
@@ -15,11 +16,16 @@ namespace {
 struct Digest {
   std::array<std::uint64_t, 3> sums{};
   // Sums, so that the order of keys does not count.
-  void add(std::string_view text) {
-    const XXH128_hash_t two = XXH3_128bits(text.data(), text.size());
+  void add(const RecordBody& body) {
+    const XXH128_hash_t two = hash128(body);
     sums[0] += two.low64;
     sums[1] += two.high64;
-    sums[2] += XXH3_64bits_withSeed(text.data(), text.size(), 1);
+    sums[2] += hash64(body, 1);
+  }
+  void add(std::string_view text) {
+    RecordBody body;
+    body.append(text);
+    add(body);
   }
   [[nodiscard]] std::string hex() const {
     std::string text;
@@ -43,13 +49,13 @@ void put_value(std::string& text, const Key& key, bool whole, Breather& breather
   }
 }
 
-std::string describe(std::uint32_t db, const Key& key, bool whole, Breather& breather) {
-  std::string text;
+RecordBody describe(std::uint32_t db, const Key& key, bool whole, Breather& breather) {
+  RecordBody text;
   put_number(text, db);
   put_bytes(text, key.name());
   text.push_back(static_cast<char>(key.type()));
   put_number(text, key.deadline_ms());
-  put_value(text, key, whole, breather);
+  put_value(text.text(), key, whole, breather);
   return text;
 }
 

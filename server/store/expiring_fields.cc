@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/store/record_splitter.h"
 
 namespace redraft::store {
 namespace {
@@ -18,7 +19,8 @@ namespace {
 constexpr std::int64_t kExpiringFieldBytes = 44;
 constexpr std::int64_t kExpiringFieldsBytes = sizeof(ExpiringFields) + 48;
 
-Scored* make_field(std::string_view name, std::string_view value, std::uint64_t deadline_ms) {
+Scored* make_field(std::string_view name, std::string_view value, std::uint64_t deadline_ms,
+                   CopyBytes copy = copy_bytes) {
   const auto value_size = static_cast<std::uint32_t>(value.size());
   const std::size_t begin = offsetof(Scored, bytes) + name.size();
   auto* field = static_cast<Scored*>(std::malloc(std::max(sizeof(Scored), begin + sizeof value_size + value.size())));
@@ -26,9 +28,9 @@ Scored* make_field(std::string_view name, std::string_view value, std::uint64_t 
   field->score = static_cast<double>(deadline_ms);
   field->size = static_cast<std::uint32_t>(name.size());
   char* to = reinterpret_cast<char*>(field) + offsetof(Scored, bytes);
-  if (!name.empty()) std::memcpy(to, name.data(), name.size());
+  copy(to, name);
   std::memcpy(to + name.size(), &value_size, sizeof value_size);
-  if (!value.empty()) std::memcpy(to + name.size() + sizeof value_size, value.data(), value.size());
+  copy(to + name.size() + sizeof value_size, value);
   return field;
 }
 
@@ -36,7 +38,8 @@ std::int64_t bytes_of(const Scored& field) {
   return kExpiringFieldBytes + static_cast<std::int64_t>(field.size + value_of(field).size());
 }
 
-void put_field(std::string& to, const Scored* field) {
+template <class To>
+void put_field(To& to, const Scored* field) {
   put_number(to, deadline_of(*field));
   put_bytes(to, field->member());
   put_bytes(to, value_of(*field));
@@ -50,7 +53,7 @@ Scored* take_field(std::string_view& from) {
   if (!take_number(from, deadline_ms) || deadline_ms == 0 || !take_bytes(from, name) || !take_bytes(from, value)) {
     return nullptr;
   }
-  return make_field(name, value, deadline_ms);
+  return make_field(name, value, deadline_ms, move_from_record);
 }
 
 bool comes_before(const Scored* a, const Scored* b) {
@@ -257,12 +260,13 @@ void ExpiringFields::copy_to(ExpiringFields& other, Breather& breather) const {
 
 void ExpiringFields::before_change(Trie::Leaf& leaf) {
   const bool unwalked = shared_.walking && hash_.in_parts && leaf.epoch < shared_.epoch;
-  if (unwalked && leaf.count > 0) write_leaf(shared_.walked, leaf);
+  if (unwalked && shared_.before_copy) shared_.before_copy();
+  if (unwalked && leaf.count > 0) write_leaf(leaf);
   leaf.epoch = shared_.epoch;
 }
 
-void ExpiringFields::write_leaf(std::string& to, Trie::Leaf& leaf) const {
-  Parts::write(to, hash_.id(), trie_, leaf, shared_.hash_seed, put_field, {&kPart, 1});
+void ExpiringFields::write_leaf(Trie::Leaf& leaf) const {
+  Parts::write(shared_, hash_.id(), trie_, leaf, put_field<RecordBody>, {&kPart, 1});
 }
 
 void ExpiringFields::encode(std::string& to) const {
@@ -283,7 +287,7 @@ Status ExpiringFields::decode(std::string_view& from) {
 
 bool ExpiringFields::walk(std::string& to, std::size_t bytes_max) {
   if (!std::exchange(in_walk_, true)) walk_from_ = 0;
-  return Parts::walk(trie_, walk_from_, shared_.epoch, to, bytes_max, [&](Trie::Leaf& leaf) { write_leaf(to, leaf); });
+  return Parts::walk(trie_, walk_from_, shared_.epoch, to, bytes_max, [&](Trie::Leaf& leaf) { write_leaf(leaf); });
 }
 
 Status ExpiringFields::restore_part(std::string_view from) {

@@ -129,7 +129,7 @@ class ExpiringFields {
   void remove(std::uint64_t hashed, std::uint32_t position);
   void add_bytes(std::int64_t bytes);
   void before_change(Trie::Leaf& leaf);
-  void write_leaf(std::string& to, Trie::Leaf& leaf) const;
+  void write_leaf(Trie::Leaf& leaf) const;
   // Returns the number of expired fields that are still held. They come first in order_.
   [[nodiscard]] std::size_t expired() const;
 

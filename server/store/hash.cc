@@ -8,18 +8,19 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "server/store/record_splitter.h"
 
 namespace redraft::store {
 namespace {
 
 constexpr char kIsPacked = 1;  // of what an encoding shows
 
-Field* make_field(std::string_view name, std::string_view value) {
+Field* make_field(std::string_view name, std::string_view value, CopyBytes copy = copy_bytes) {
   auto* field = static_cast<Field*>(std::malloc(sizeof(Field) + name.size() + value.size()));
   ensure(field != nullptr, "memory for a field is there");
   *field = {static_cast<std::uint32_t>(name.size()), static_cast<std::uint32_t>(value.size())};
-  if (!name.empty()) std::memcpy(field->bytes(), name.data(), name.size());
-  if (!value.empty()) std::memcpy(field->bytes() + name.size(), value.data(), value.size());
+  copy(field->bytes(), name);
+  copy(field->bytes() + name.size(), value);
   return field;
 }
 
@@ -37,7 +38,7 @@ void FieldTraits::free(Field* field) {
   std::free(field);
 }
 
-void FieldTraits::put(std::string& to, const Field* field) {
+void FieldTraits::put(RecordBody& to, const Field* field) {
   put_bytes(to, field->name());
   put_bytes(to, field->value());
 }
@@ -46,7 +47,7 @@ Field* FieldTraits::take(std::string_view& from) {
   std::string_view name;
   std::string_view value;
   if (!take_bytes(from, name) || !take_bytes(from, value)) return nullptr;
-  return make_field(name, value);
+  return make_field(name, value, move_from_record);
 }
 
 std::optional<std::string_view> Hash::get(std::string_view field, NumberText& scratch) const {

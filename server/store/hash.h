@@ -32,7 +32,7 @@ struct FieldTraits {
   static std::uint64_t hash(std::uint64_t seed, const Field* field) { return hash_of(seed, field->name()); }
   static std::int64_t bytes(const Field* field);
   static void free(Field* field);
-  static void put(std::string& to, const Field* field);
+  static void put(RecordBody& to, const Field* field);
   static Field* take(std::string_view& from);
 };
 

@@ -6,9 +6,12 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/grow_buffer.h"
 #include "server/json/edits.h"
 #include "server/json/long_text.h"
 #include "server/json/parse.h"
+#include "server/store/body_hash.h"
+#include "server/store/record_splitter.h"
 #include "server/store/store.h"
 
 namespace redraft::store {
@@ -95,7 +98,7 @@ void Json::replace(std::vector<json::Pages::Replacement> replacements, json::Bud
   for (json::Pages::Replacement& one : replacements) {
     for (std::size_t number = one.first; number < one.first + one.count; ++number) {
       if (!must_copy(pages_[number].epoch)) continue;
-      write_part(shared_.walked, pages_[number]);
+      write_part(pages_[number]);
       steps.step(pages_[number].text().size());
     }
     for (json::Page& page : one.pages) page.epoch = shared_.epoch;
@@ -115,14 +118,11 @@ void Json::encode(std::string& to) const {
   root().append_text(to, &budget);
 }
 
-void Json::write_part(std::string& to, json::Page& page) const {
-  // This is `put_part` with one copy of the text in place of three, because a page can hold a very long string.
-  std::string header;
-  put_number(header, id());
-  put_number(header, page.ordinal);
-  to.push_back(static_cast<char>(Record::kPart));
-  put_number(to, header.size() + page.text().size());
-  json::append_long(to.append(header), page.text(), nullptr);
+void Json::write_part(json::Page& page) const {
+  RecordBody body;
+  put_number(body, page.ordinal);
+  body.append(page.text());
+  put_part(shared_, id(), body);
   page.epoch = shared_.epoch;
 }
 
@@ -136,7 +136,7 @@ bool Json::walk(std::string& to, std::size_t bytes_max) {
   for (const std::size_t begin = to.size(); walk_next_ < pages_.count(); ++walk_next_) {
     if (pages_[walk_next_].epoch >= shared_.epoch) continue;
     if (to.size() - begin >= bytes_max) return false;
-    write_part(to, pages_[walk_next_]);
+    write_part(pages_[walk_next_]);
   }
   return true;
 }
@@ -150,9 +150,10 @@ Status Json::restore_header(std::string_view from) {
 Status Json::restore_part(std::string_view from) {
   std::uint64_t ordinal = 0;
   if (restoring_ == nullptr || !take_number(from, ordinal) || ordinal >= restoring_->count || from.empty() ||
-      !restoring_->parts.emplace(ordinal, from).second) {
+      restoring_->parts.contains(ordinal)) {
     return malformed("JSON page");
   }
+  append_from_record(restoring_->parts[ordinal], from);
   return Done{};
 }
 
@@ -172,6 +173,7 @@ Status Json::restore_end() {
   std::string_view rest = whole;
   for (const std::size_t bytes : sizes) {
     pages.emplace_back(rest.substr(0, bytes), pages.empty() ? 0 : pages.back().depth_at_end(), budget);
+    release_sent(whole, whole.size() - rest.size(), whole.size() - rest.size() + bytes);
     rest.remove_prefix(bytes);
     if (!rest.empty() && !pages.back().ends_with_separator()) return malformed("JSON page");
   }
@@ -180,8 +182,7 @@ Status Json::restore_end() {
 }
 
 std::uint64_t Json::digest(Breather& breather) const {
-  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state(XXH3_createState(), &XXH3_freeState);
-  ensure(state != nullptr && XXH3_64bits_reset(state.get()) == XXH_OK, "a hash can be begun");
+  const HashState state = new_hash_state(0);
   for_each_text(0, pages_.count(), breather,
                 [&](std::string_view piece) { XXH3_64bits_update(state.get(), piece.data(), piece.size()); });
   return XXH3_64bits_digest(state.get());

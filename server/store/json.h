@@ -75,7 +75,7 @@ class Json final : public Object {
   void adopt(std::vector<json::Page> pages);
   template <class Visit>
   void for_each_text(std::size_t first, std::size_t count, Breather& breather, Visit visit) const;
-  void write_part(std::string& to, json::Page& page) const;
+  void write_part(json::Page& page) const;
 
   json::Pages pages_;
   std::size_t walk_next_ = 0;  // the snapshot has all pages before it

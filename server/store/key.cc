@@ -25,14 +25,6 @@ T load(const char* from) {
 
 }  // namespace
 
-void put_part(std::string& to, std::uint64_t object, std::string_view body) {
-  std::string record;
-  put_number(record, object);
-  record += body;
-  to.push_back(static_cast<char>(Record::kPart));
-  put_bytes(to, record);
-}
-
 Type Key::type() const {
   if (kind() == Kind::kObject) return object()->type();
   return (flags_ & kJson) != 0 ? Type::kJson : Type::kString;

@@ -59,7 +59,7 @@ void List::count(const Totals& added, const Totals& removed) {
 }
 
 void List::before_change(ListChunk& chunk) {
-  if (must_copy(chunk.epoch()) && chunk.count() > 0) write_part(shared_.walked, chunk);
+  if (must_copy(chunk.epoch()) && chunk.count() > 0) write_part(chunk);
   chunk.set_epoch(shared_.epoch);
 }
 
@@ -375,12 +375,12 @@ void List::begin_walk(std::string& to) {
   if (is_row_) row_->walk_next = 0;
 }
 
-void List::write_part(std::string& to, const ListChunk& chunk) const {
-  std::string body;
+void List::write_part(const ListChunk& chunk) const {
+  RecordBody body;
   put_number(body, chunk.ordinal());
   put_number(body, chunk.count());
-  body += chunk.contents();
-  put_part(to, id(), body);
+  body.append(chunk.contents());
+  put_part(shared_, id(), body);
 }
 
 // Chunks may come and go in front of the place reached, so all are looked at until none is left unwalked.
@@ -392,7 +392,7 @@ bool List::walk(std::string& to, std::size_t bytes_max) {
     ListChunk& chunk = all[next];
     if (chunk.epoch() >= shared_.epoch) continue;
     if (to.size() - begin >= bytes_max) break;
-    write_part(to, chunk);
+    write_part(chunk);
     chunk.set_epoch(shared_.epoch);
   }
   const bool is_at_end = next >= all.size();

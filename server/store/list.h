@@ -140,7 +140,7 @@ class List final : public Object {
   void add_chunk(std::size_t place, ListChunk chunk);
   void remove_chunk(std::size_t place);
   void insert_at(std::size_t place, std::size_t offset, std::string_view element);
-  void write_part(std::string& to, const ListChunk& chunk) const;
+  void write_part(const ListChunk& chunk) const;
 
   bool quicklist_ = false;
   bool is_row_ = false;

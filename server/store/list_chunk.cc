@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "server/store/listpack_size.h"
+#include "server/store/record_splitter.h"
 
 namespace redraft::store {
 namespace {
@@ -182,9 +183,7 @@ ListChunk ListChunk::split(std::size_t offset) {
 std::optional<ListChunk> ListChunk::of(std::string_view contents, std::uint64_t count, Epoch epoch) {
   if (contents.size() >= std::numeric_limits<std::uint32_t>::max() / 2) return std::nullopt;
   ListChunk chunk(epoch);
-  if (!contents.empty()) {
-    std::memcpy(chunk.splice(0, 0, contents.size(), Growth::kExact), contents.data(), contents.size());
-  }
+  if (!contents.empty()) move_from_record(chunk.splice(0, 0, contents.size(), Growth::kExact), contents);
   chunk.block_->count = static_cast<std::uint32_t>(count);
   if (!chunk.is_whole()) return std::nullopt;
   chunk.add_to_listpack(0, contents.size(), 1);

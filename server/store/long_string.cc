@@ -22,7 +22,7 @@ LongString::Page& LongString::page(std::size_t number) {
 
 void LongString::before_change(std::size_t number) {
   if (number >= pages_.size()) return;
-  if (must_copy(pages_[number].epoch)) write_part(shared_.walked, number);
+  if (must_copy(pages_[number].epoch)) write_part(number);
   pages_[number].epoch = shared_.epoch;
 }
 
@@ -92,11 +92,11 @@ void LongString::begin_walk(std::string& to) {
   walk_size_ = pages_.size();
 }
 
-void LongString::write_part(std::string& to, std::size_t number) const {
-  std::string body;
+void LongString::write_part(std::size_t number) const {
+  RecordBody body;
   put_number(body, number);
-  body += pages_[number].bytes;
-  put_part(to, id(), body);
+  body.append(pages_[number].bytes);
+  put_part(shared_, id(), body);
 }
 
 bool LongString::walk(std::string& to, std::size_t bytes_max) {
@@ -104,7 +104,7 @@ bool LongString::walk(std::string& to, std::size_t bytes_max) {
   for (; walk_next_ < std::min(walk_size_, pages_.size()); ++walk_next_) {
     if (pages_[walk_next_].epoch >= shared_.epoch) continue;
     if (to.size() - begin >= bytes_max) return false;
-    write_part(to, walk_next_);
+    write_part(walk_next_);
     pages_[walk_next_].epoch = shared_.epoch;
   }
   return true;

@@ -54,7 +54,7 @@ class LongString final : public Object {
 
   Page& page(std::size_t number);
   void before_change(std::size_t number);
-  void write_part(std::string& to, std::size_t number) const;
+  void write_part(std::size_t number) const;
   void add_bytes(std::int64_t bytes) {
     bytes_ += bytes;
     shared_.memory += bytes;

@@ -14,6 +14,7 @@
 #include "server/store/breather.h"
 #include "server/store/expiry_clock.h"
 #include "server/store/part.h"
+#include "server/store/record_body.h"
 #include "server/store/trie_approach.h"
 #include "server/store/value_observer.h"
 
@@ -48,7 +49,7 @@ struct Shared {
   Epoch epoch = 1;
   std::string walked;  // records not yet taken by the walk's owner
   std::uint64_t abandoned_bytes = 0;  // of the values that are deleted, but that the walk still needs
-  // Called before a change makes a copy. The walk's owner may take the earlier copies, or end the walk.
+  // Called before a copy, and within a long one. The walk's owner may take the earlier copies, or end the walk.
   std::function<void()> before_copy;
   // The numbers of objects in parts, by which their parts name them. Looked up, never iterated; an object carries none
   // of its own, since a million small ones would carry it for nothing.
@@ -195,7 +196,9 @@ enum class Record : std::uint8_t {
   kPart = 4,    // of such an object
   kEnd = 5,
 };
-void put_part(std::string& to, std::uint64_t object, std::string_view body);
+// Appends a record to `shared.walked`. A long one is appended in slices, with a call of `before_copy` after each.
+void put_record(Shared& shared, Record kind, const RecordBody& body, std::string_view prefix = {});
+void put_part(Shared& shared, std::uint64_t object, const RecordBody& body);
 
 [[nodiscard]] inline Error malformed(std::string_view what) {
   return {ErrorCode::kCorrupt, "the snapshot is corrupt: malformed " + std::string(what)};

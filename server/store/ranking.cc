@@ -9,13 +9,13 @@
 
 namespace redraft::store {
 
-Scored* make_scored(std::string_view member, double score) {
+Scored* make_scored(std::string_view member, double score, CopyBytes copy) {
   const std::size_t bytes = offsetof(Scored, bytes) + std::max<std::size_t>(member.size(), 4);
   auto* scored = static_cast<Scored*>(std::malloc(bytes));
   ensure(scored != nullptr, "memory for a member is there");
   scored->score = score;
   scored->size = static_cast<std::uint32_t>(member.size());
-  if (!member.empty()) std::memcpy(scored->bytes, member.data(), member.size());
+  copy(scored->bytes, member);
   return scored;
 }
 

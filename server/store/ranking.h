@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "server/store/record_splitter.h"
+
 namespace redraft::store {
 
 // A member of a large sorted set: its score and length, then its bytes, in one block.
@@ -13,7 +15,7 @@ struct Scored {
   char bytes[1];  // `size` of them
   [[nodiscard]] std::string_view member() const { return {bytes, size}; }
 };
-[[nodiscard]] Scored* make_scored(std::string_view member, double score);
+[[nodiscard]] Scored* make_scored(std::string_view member, double score, CopyBytes copy = copy_bytes);
 void free_scored(Scored* scored);
 
 // By score, then by the bytes of the member: the order of a sorted set (redis.io/commands/zadd).

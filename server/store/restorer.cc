@@ -183,8 +183,10 @@ Status Restorer::leaf_record(std::string_view body) {
   if (leaf == nullptr) return malformed("keyspace: two leaves overlap");
   leaf->count = 0;
   for (std::uint64_t i = 0; i < count; ++i) {
+    const std::string_view before = body;
     Result<Key*> read = read_key(body);
     if (!read) return read.error();
+    discard_from_record(before.substr(0, before.size() - body.size()));
     Key* const key = *read;
     leaf->items()[leaf->count] = key;
     leaf->tags()[leaf->count] = KeyTrie::tag(KeyTraits::hash(store_->shared_.hash_seed, key));

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "resp/number.h"
+#include "server/store/record_splitter.h"
 
 namespace redraft::store {
 namespace {
@@ -15,11 +16,11 @@ namespace {
 // Begins the header of a table that OBJECT ENCODING does not show as one, which is the rest of the byte.
 constexpr std::uint8_t kLargeForm = 4;
 
-Member* make_member(std::string_view bytes) {
+Member* make_member(std::string_view bytes, CopyBytes copy = copy_bytes) {
   auto* member = static_cast<Member*>(std::malloc(sizeof(Member) + bytes.size()));
   ensure(member != nullptr, "memory for a member is there");
   member->size = static_cast<std::uint32_t>(bytes.size());
-  if (!bytes.empty()) std::memcpy(static_cast<void*>(member + 1), bytes.data(), bytes.size());
+  copy(member + 1, bytes);
   return member;
 }
 
@@ -37,13 +38,13 @@ void MemberTraits::free(Member* member) {
   std::free(member);
 }
 
-void MemberTraits::put(std::string& to, const Member* member) {
+void MemberTraits::put(RecordBody& to, const Member* member) {
   put_bytes(to, member->bytes());
 }
 
 Member* MemberTraits::take(std::string_view& from) {
   std::string_view member;
-  return take_bytes(from, member) ? make_member(member) : nullptr;
+  return take_bytes(from, member) ? make_member(member, move_from_record) : nullptr;
 }
 
 std::string_view Set::encoding() const {

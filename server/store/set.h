@@ -27,7 +27,7 @@ struct MemberTraits {
   static std::uint64_t hash(std::uint64_t seed, const Member* member) { return hash_of(seed, member->bytes()); }
   static std::int64_t bytes(const Member* member);
   static void free(Member* member);
-  static void put(std::string& to, const Member* member);
+  static void put(RecordBody& to, const Member* member);
   static Member* take(std::string_view& from);
 };
 

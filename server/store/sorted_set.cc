@@ -14,7 +14,7 @@ namespace {
 
 constexpr char kPackedForm = 1;  // of what an encoding shows
 
-void put_scored(std::string& to, std::string_view member, double score) {
+void put_scored(auto& to, std::string_view member, double score) {
   put_bytes(to, member);
   const auto bits = std::bit_cast<std::uint64_t>(score);
   for (int shift = 0; shift < 64; shift += 8) to.push_back(static_cast<char>(bits >> shift));
@@ -39,14 +39,14 @@ std::int64_t ScoredTraits::bytes(const Scored* scored) {
   return kOverhead + scored->size;
 }
 
-void ScoredTraits::put(std::string& to, const Scored* scored) {
+void ScoredTraits::put(RecordBody& to, const Scored* scored) {
   put_scored(to, scored->member(), scored->score);
 }
 
 Scored* ScoredTraits::take(std::string_view& from) {
   std::string_view member;
   double score = 0;
-  return read_scored(from, member, score) ? make_scored(member, score) : nullptr;
+  return read_scored(from, member, score) ? make_scored(member, score, move_from_record) : nullptr;
 }
 
 // ---- The packed form

@@ -24,7 +24,7 @@ struct ScoredTraits {
   static std::uint64_t hash(std::uint64_t seed, const Scored* scored) { return hash_of(seed, scored->member()); }
   static std::int64_t bytes(const Scored* scored);
   static void free(Scored* scored) { free_scored(scored); }
-  static void put(std::string& to, const Scored* scored);
+  static void put(RecordBody& to, const Scored* scored);
   static Scored* take(std::string_view& from);
 };
 

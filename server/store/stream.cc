@@ -80,7 +80,7 @@ void Stream::before_change(StreamNode& node) {
 }
 
 void Stream::copy_for_snapshot(StreamNode& node) {
-  if (must_copy(node.epoch)) put_part(shared_.walked, id(), node_part(node));
+  if (must_copy(node.epoch)) put_part(shared_, id(), node_part(node));
   node.epoch = shared_.epoch;
 }
 

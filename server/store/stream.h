@@ -152,7 +152,7 @@ class Stream final : public Object {
   void find_first();
   [[nodiscard]] std::string header() const;
   [[nodiscard]] std::uint64_t digest_of_header() const;
-  [[nodiscard]] static std::string node_part(const StreamNode& node);
+  [[nodiscard]] static RecordBody node_part(const StreamNode& node);
 
   Nodes nodes_;
   std::uint64_t length_ = 0;

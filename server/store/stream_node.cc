@@ -7,6 +7,7 @@
 #include "base/varint.h"
 #include "server/store/listpack_size.h"
 #include "server/store/object.h"
+#include "server/store/record_splitter.h"
 
 // An entry: its size, milliseconds behind the first id's, number (within the first id's millisecond behind that one's),
 // 0 and the values, or the count of fields and names with values.
@@ -152,7 +153,7 @@ void StreamNode::erase_places(std::span<const Place> doomed) {
   deleted_ += static_cast<std::uint32_t>(doomed.size());
 }
 
-void StreamNode::encode(std::string& to) const {
+void StreamNode::encode(RecordBody& to) const {
   put_number(to, last_.ms);
   put_number(to, last_.seq);
   put_number(to, count_);
@@ -176,7 +177,8 @@ Status StreamNode::decode(std::string_view from) {
   count_ = static_cast<std::uint32_t>(count);
   deleted_ = static_cast<std::uint32_t>(deleted);
   names_end_ = static_cast<std::uint32_t>(names_end);
-  bytes_ = packed;
+  bytes_.clear();
+  append_from_record(bytes_, packed);
   return check();
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "server/store/part.h"
+#include "server/store/record_body.h"
 #include "server/store/stream_id.h"
 
 namespace redraft::store {
@@ -66,7 +67,7 @@ class StreamNode {
   // Replaces `fields` by the entry's, views into the node; `names` are the shared ones.
   void read(const Place& place, Fields names, std::vector<std::string_view>& fields) const;
 
-  void encode(std::string& to) const;
+  void encode(RecordBody& to) const;
   // What `encode` wrote, into a node made for its first id.
   [[nodiscard]] Status decode(std::string_view from);
 

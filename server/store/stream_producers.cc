@@ -71,7 +71,7 @@ void StreamProducers::drop_oldest(std::string_view producer) {
     stream_.remember<Stream>(size_of_message(message),
                              [message](Stream& stream) { stream.producers().restore_oldest(message); });
   }
-  if (stream_.must_copy(message.epoch)) put_part(stream_.shared_.walked, stream_.id(), part_of(message));
+  if (stream_.must_copy(message.epoch)) put_part(stream_.shared_, stream_.id(), part_of(message));
   sender->second.by_name.erase(message.name);
   sender->second.oldest = message.next;
   if (message.next == nullptr) producers_.erase(sender);
@@ -132,8 +132,9 @@ StreamProducers::Tracked StreamProducers::tracked(std::uint64_t now_ms, Steps& s
 
 // ---- Snapshot, digest, copy, freeing
 
-std::string StreamProducers::part_of(const Message& message) {
-  std::string body(1, kMessage);
+RecordBody StreamProducers::part_of(const Message& message) {
+  RecordBody body;
+  body.push_back(kMessage);
   put_bytes(body, message.producer);
   put_bytes(body, message.name);
   for (const std::uint64_t number : {message.id.ms, message.id.seq, message.expires_ms, message.number}) {
@@ -149,7 +150,7 @@ bool StreamProducers::walk(std::string& to, std::size_t bytes_max) {
     walk_next_ = at->first;
     if (at->second.epoch >= epoch) continue;
     if (to.size() - begin >= bytes_max) return false;
-    put_part(to, stream_.id(), part_of(at->second));
+    put_part(stream_.shared_, stream_.id(), part_of(at->second));
     at->second.epoch = epoch;
   }
   return true;

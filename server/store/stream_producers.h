@@ -10,6 +10,7 @@
 #include "base/result.h"
 #include "server/store/breather.h"
 #include "server/store/part.h"
+#include "server/store/record_body.h"
 #include "server/store/stream_id.h"
 
 namespace redraft::store {
@@ -98,7 +99,7 @@ class StreamProducers {
  private:
   using Order = std::pair<std::uint64_t, std::uint64_t>;  // expires_ms and number
 
-  [[nodiscard]] static std::string part_of(const Message& message);
+  [[nodiscard]] static RecordBody part_of(const Message& message);
   // Returns null if the message's place in the order is taken.
   Message* insert(Message message);
   bool link(Message& message);

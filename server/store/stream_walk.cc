@@ -5,14 +5,16 @@
 #include <utility>
 #include <vector>
 
+#include "server/store/body_hash.h"
 #include "server/store/stream.h"
 
 // Streams in snapshots, as digests and copies, and how their memory goes.
 
 namespace redraft::store {
 
-std::string Stream::node_part(const StreamNode& node) {
-  std::string body(1, kNode);
+RecordBody Stream::node_part(const StreamNode& node) {
+  RecordBody body;
+  body.push_back(kNode);
   put_number(body, node.first().ms);
   put_number(body, node.first().seq);
   node.encode(body);
@@ -89,13 +91,13 @@ bool Stream::walk(std::string& to, std::size_t bytes_max) {
   const auto room = [&] { return to.size() - begin < bytes_max ? bytes_max - (to.size() - begin) : 0; };
   for (; !walk_->trimmed.empty(); walk_->trimmed.pop_front()) {
     if (room() == 0) return false;
-    put_part(to, id(), node_part(walk_->trimmed.front().mapped()));
+    put_part(shared_, id(), node_part(walk_->trimmed.front().mapped()));
   }
   for (auto at = nodes_.lower_bound(walk_->next_node); at != nodes_.end(); ++at) {
     if (at->second.epoch >= shared_.epoch) continue;
     walk_->next_node = at->first;
     if (room() == 0) return false;
-    put_part(to, id(), node_part(at->second));
+    put_part(shared_, id(), node_part(at->second));
     at->second.epoch = shared_.epoch;
   }
   walk_->next_node = kStreamIdMax;
@@ -192,12 +194,12 @@ Status Stream::restore_end() {
 
 namespace {
 
-std::uint64_t digest_of_entry(Stream::Cursor& at, std::uint64_t before, std::string& scratch) {
+std::uint64_t digest_of_entry(Stream::Cursor& at, std::uint64_t before, RecordBody& scratch) {
   scratch.clear();
   put_number(scratch, at.id().ms);
   put_number(scratch, at.id().seq);
   for (const std::string_view field : at.fields()) put_bytes(scratch, field);
-  return XXH3_64bits_withSeed(scratch.data(), scratch.size(), before);
+  return hash64(scratch, before);
 }
 
 }  // namespace
@@ -213,7 +215,7 @@ std::uint64_t Stream::digest_of_header() const {
 
 std::uint64_t Stream::digest(Breather& breather) const {
   Steps steps(breather);
-  std::string scratch;
+  RecordBody scratch;
   std::uint64_t digest = digest_of_header();
   for (Cursor at(*this, {}, kStreamIdMax); at.next();) {
     steps.step();
@@ -226,7 +228,7 @@ std::uint64_t Stream::digest(Breather& breather) const {
 // The groups and the producers are with the last entries.
 std::uint64_t Stream::digest_part(std::uint64_t first, std::uint64_t count, Breather& breather) const {
   Steps steps(breather);
-  std::string scratch;
+  RecordBody scratch;
   std::uint64_t digest = digest_of_header();
   const bool last = first + count == length_;
   auto node = nodes_.begin();

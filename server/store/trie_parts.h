@@ -47,15 +47,16 @@ struct TrieParts {
   // One leaf: a mark, if the object has several tables, how many first bits its hashes share, one of them, then its
   // items by `put(body, item)`.
   template <class Put>
-  static void write(std::string& to, std::uint64_t object, const Trie& trie, Leaf& leaf, std::uint64_t seed, Put put,
+  static void write(Shared& shared, std::uint64_t object, const Trie& trie, Leaf& leaf, Put put,
                     std::string_view mark = {}) {
-    const std::uint64_t hashed = Traits::hash(seed, leaf.items()[0]);
-    std::string body(mark);
+    const std::uint64_t hashed = Traits::hash(shared.hash_seed, leaf.items()[0]);
+    RecordBody body;
+    body.append(mark);
     put_number(body, trie.depth_of(hashed));
     put_number(body, hashed);
     put_number(body, leaf.count);
     for (std::uint32_t i = 0; i < leaf.count; ++i) put(body, leaf.items()[i]);
-    put_part(to, object, body);
+    put_part(shared, object, body);
   }
 
   // Calls `write(leaf)` for leaves not yet walked, from hash `from` on, until about `bytes_max` are written; true when

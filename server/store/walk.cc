@@ -19,6 +19,27 @@ void prefetch_keys(KeyTrie::Leaf& leaf) {
 
 }  // namespace
 
+void put_record(Shared& shared, Record kind, const RecordBody& body, std::string_view prefix) {
+  if (!shared.walking) return;
+  shared.walked.push_back(static_cast<char>(kind));
+  put_number(shared.walked, prefix.size() + body.size());
+  shared.walked += prefix;
+  body.for_each_piece([&shared](std::string_view piece) {
+    while (!piece.empty() && shared.walking) {
+      const std::string_view slice = piece.substr(0, Store::kWalkPiece);
+      shared.walked += slice;
+      piece.remove_prefix(slice.size());
+      if (slice.size() >= RecordBody::kLongBytes && shared.before_copy) shared.before_copy();
+    }
+  });
+}
+
+void put_part(Shared& shared, std::uint64_t object, const RecordBody& body) {
+  std::string number;
+  put_number(number, object);
+  put_record(shared, Record::kPart, body, number);
+}
+
 void Store::begin_walk(std::function<void()> before_copy) {
   end_walk();
   shared_.before_copy = std::move(before_copy);
@@ -129,8 +150,8 @@ void Store::write_store_record() {
 // whenever the walk or a change comes to them.
 void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf) {
   prefetch_keys(leaf);
-  std::string body;
-  body.reserve(leaf.count * kUsualKeyBytes);
+  RecordBody body;
+  body.text().reserve(leaf.count * kUsualKeyBytes);
   const std::uint64_t hash = KeyTraits::hash(shared_.hash_seed, leaf.items()[0]);
   put_number(body, database.walk_number);
   put_number(body, slot);
@@ -163,7 +184,7 @@ void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Le
       std::string whole;
       object->encode(whole);
       put_number(body, 0);
-      put_bytes(body, whole);
+      put_bytes(body.text(), whole);
       continue;
     }
     put_number(body, object->id());
@@ -175,8 +196,7 @@ void Store::write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Le
     put_bytes(shared_.walked, header);
     walk_objects_.push_back(object);
   }
-  shared_.walked.push_back(static_cast<char>(Record::kLeaf));
-  put_bytes(shared_.walked, body);
+  put_record(shared_, Record::kLeaf, body);
 }
 
 void Store::walk_leaves(std::size_t bytes) {
@@ -219,7 +239,7 @@ bool Store::walk(std::string& to, std::size_t bytes) {
   if (all && !walk_ended_) {
     walk_ended_ = true;
     shared_.walked.push_back(static_cast<char>(Record::kEnd));
-    put_bytes(shared_.walked, {});
+    put_number(shared_.walked, 0);
     // Nothing is left to be copied from here on.
     shared_.walking = false;
   }

@@ -62,6 +62,7 @@ Status Snapshots::begin(Time now) {
   now_ = now;
   begun_us_ = now.monotonic_us;
   taking_ = Taking{};
+  gathered_.clear();
   taking_->metadata = node_.present_state();
   node_.live_store().begin_walk([this] { submit_copies(); });
   pace_.begin(now.monotonic_us, node_.live_store().used_memory());
@@ -122,9 +123,12 @@ void Snapshots::turn(Time now, const Load& load) {
     Status begun = begin(now);
     ensure(begun.ok(), "a snapshot can begin when none is being taken");
   }
-  is_in_walk_ = true;
-  if (taking_) walk(load);
-  is_in_walk_ = false;
+  if (taking_) {
+    is_in_walk_ = true;
+    walk(load);
+    is_in_walk_ = false;
+    if (!taking_) end_walk();
+  }
   const auto abandoned = std::ranges::find_if(sending_, [&](const auto& one) {
     return one.second.fetched && now.monotonic_us >= one.second.heard_us + kReceiveSilence_us;
   });
@@ -203,36 +207,36 @@ void Snapshots::walk(const Load& load) {
   store::Store& store = node_.live_store();
   // Data that writes have copied occupies memory until it is submitted, so it does not wait for the pace.
   if (allowed == 0 && store.walked_ahead() < kChunkSize) return;
-  const std::size_t before = taking_->gathered.size();
-  bool more = store.walk(taking_->gathered, allowed);
+  const std::size_t before = submitted_ + gathered_.size();
+  const auto serialized = [&] { return submitted_ + gathered_.size() - before; };
+  bool more = store.walk(gathered_, allowed);
   // A step ends with its value, which may be much smaller than the slice.
-  for (std::size_t size = before;
-       more && size < taking_->gathered.size() && taking_->gathered.size() < before + allowed;) {
-    size = taking_->gathered.size();
-    more = store.walk(taking_->gathered, before + allowed - size);
+  for (std::size_t size = 0; more && size < serialized() && serialized() < allowed;) {
+    size = serialized();
+    more = store.walk(gathered_, allowed - size);
   }
-  pace_.took(taking_->gathered.size() - before);
+  pace_.took(serialized());
   // One entry may have made many copies.
   for (std::size_t taken = 0; more && taken < kAheadPerTurn && store.walked_ahead() >= kChunkSize;) {
     submit_gathered();
-    more = store.walk(taking_->gathered, 0);
-    taken += taking_->gathered.size();
+    more = store.walk(gathered_, 0);
+    taken += gathered_.size();
   }
-  if (!more || taking_->gathered.size() >= kChunkSize) submit_gathered();
-  if (more) return;
+  if (!more || gathered_.size() >= kChunkSize) submit_gathered();
+  if (more || !taking_) return;
   taking_->walked = true;
   host_.submit(BulkRequest{.kind = BulkRequest::Kind::kFinish});
 }
 
-// One command can make copies of any size, so it waits for the disk.
+// One command can make copies of any size, and so can one step of the iteration. Both wait for the disk.
 void Snapshots::submit_copies() {
   const MachineMemory& machine = node_.machine_memory();
   store::Store& store = node_.live_store();
-  if (is_in_walk_ || !machine.known() || store.walked_ahead() <= machine.buffer_bytes()) return;
-  for (; taking_ && store.walked_ahead() > 0; host_.pump()) {
-    if (taking_->unwritten_bytes > machine.buffer_bytes()) continue;
+  if (!machine.known() || store.walked_ahead() <= machine.buffer_bytes()) return;
+  for (; store.walked_ahead() > 0; host_.pump()) {
+    if (taking_ && taking_->unwritten_bytes > machine.buffer_bytes()) continue;
     submit_gathered();
-    ensure(store.walk(taking_->gathered, 0), "an iteration does not end while a change is being copied for it");
+    ensure(store.walk(gathered_, 0), "an iteration does not end while a part is being copied for it");
     submit_gathered();
   }
 }
@@ -243,13 +247,19 @@ bool Snapshots::can_copy_requests() const {
 }
 
 void Snapshots::submit_gathered() {
-  if (taking_->gathered.empty()) return;
+  submitted_ += gathered_.size();
+  if (!taking_ || gathered_.empty()) return gathered_.clear();
   BulkRequest chunk{.kind = BulkRequest::Kind::kChunk};
   chunk.chunk_kind = kStoreChunk;
-  chunk.bytes = SharedBytes::copy_of(taking_->gathered);
-  taking_->gathered.clear();
+  chunk.bytes = SharedBytes::copy_of(gathered_);
+  gathered_.clear();
   taking_->unwritten_bytes += chunk.bytes.size();
   host_.submit(std::move(chunk));
+}
+
+// A snapshot may fail while a step of the iteration waits for the disk. That step finishes first.
+void Snapshots::end_walk() {
+  if (!is_in_walk_) node_.live_store().end_walk();
 }
 
 void Snapshots::drop_walk() {
@@ -262,7 +272,7 @@ void Snapshots::drop_walk() {
 
 void Snapshots::cancel(const Error& error) {
   if (!taking_ || taking_->walked) return;
-  node_.live_store().end_walk();
+  end_walk();
   entries_since_ += taking_->entries;
   bytes_since_ += taking_->bytes;
   taking_.reset();
@@ -284,7 +294,7 @@ void Snapshots::took(BulkDone done) {
   taking_->unwritten_bytes -= std::min(taking_->unwritten_bytes, done.size);
   if (done.error) {
     host_.log(LogLevel::kWarning, fmt::format("Cannot save the snapshot, will retry: {}", done.error->message));
-    if (!taking_->walked) node_.live_store().end_walk();
+    if (!taking_->walked) end_walk();
     entries_since_ += taking_->entries;
     bytes_since_ += taking_->bytes;
     taking_.reset();

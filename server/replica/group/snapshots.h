@@ -117,7 +117,6 @@ class Snapshots {
     std::size_t unwritten_bytes = 0;
     std::uint64_t entries = 0;  // log entries since the previous snapshot; `bytes` is their size
     std::uint64_t bytes = 0;
-    std::string gathered;  // serialized data that does not fill a chunk yet
   };
   struct Sending {
     raft::SnapshotMetadata metadata;
@@ -140,6 +139,7 @@ class Snapshots {
   void advise_larger_log();
   void walk(const Load& load);
   void submit_gathered();
+  void end_walk();
   void submit_copies();
   void keys_loaded(BulkDone done);
   [[nodiscard]] std::uint64_t interval_bytes() const;
@@ -177,6 +177,8 @@ class Snapshots {
   bool is_in_walk_ = false;
   double first_share_ = 1;  // the first snapshot is due after this fraction of the usual interval
   std::optional<Taking> taking_;
+  std::string gathered_;                      // serialized data that does not fill a chunk yet
+  std::size_t submitted_ = 0;                 // all bytes that have left gathered_
   SnapshotPace pace_;                         // of `taking_`
   std::uint64_t served_ = 0;                  // Load::served in the previous turn
   std::uint64_t applied_ = 0;                 // entries_since_ in the previous turn

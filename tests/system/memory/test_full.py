@@ -4,8 +4,8 @@ import subprocess
 import unittest
 
 from cluster import ADMIN, SERVER, RedisServer, wait_for
-from memory.machines import (ELEMENT, MB, fill, fill_list, lacks_memory, machine, needs_small_process, peak, pipeline,
-                             small_cluster, transaction)
+from memory.machines import (ELEMENT, MB, assert_alive, fill, fill_list, lacks_memory, machine, needs_small_process,
+                             peak, pipeline, small_cluster, transaction)
 from sessions.failures import raft_info
 from shards.routing import Movable
 from shards.sharded import ask
@@ -140,6 +140,35 @@ class Data(unittest.TestCase):
             fill_list(client, key, 220)
             cluster.move(key, 1)
             self.assertEqual(ask(cluster.nodes[1], "LLEN", key), 22_000)
+
+    def test_snapshots_and_restarts_do_not_copy_large_elements(self):
+        """A leaf of a hash table, with all of its elements, is one record of the snapshot."""
+        def text(number, megabytes):
+            return b"%d" % number + b"e" * megabytes * MB
+        kinds = {
+            "set": lambda number, size: [("SADD", "k", text(number, size))],
+            "hash": lambda number, size: [("HSET", "k", number, text(number, size))],
+            "expiring": lambda number, size: [("HSETEX", "k", "EX", 9999, "FIELDS", 1, number, text(number, size))],
+            "sorted set": lambda number, size: [("ZADD", "k", number, text(number, size))],
+            "key": lambda number, size: [("SET", b"{k}" + text(number, size), 1)],
+            "list": lambda number, size: [("RPUSH", "k", text(number, size))],
+            "stream": lambda number, size: [("XADD", "k", "*", "field", text(number, size))],
+            "array": lambda number, size: [("ARSET", "k", number, text(number, size))],
+            "JSON": lambda number, size: [("JSON.SET", "k", "$", "[]", "NX"),
+                                          ("JSON.ARRAPPEND", "k", "$", b'"%s"' % text(number, size // 2))],
+        }
+        for kind, add in kinds.items():
+            with self.subTest(kind), small_cluster(sizes=[640]) as (cluster, client):
+                node = cluster.nodes[0]
+                for number, size in enumerate([150] + [20] * 12):
+                    self.assertEqual([reply for reply in pipeline(client, add(number, size)) if reply.is_error], [])
+                fill(client)
+                digest = client.ask("DEBUG", "DIGEST")
+                wait_for(lambda: client.ask("SAVE"), "snapshot", 60)
+                assert_alive([node])
+                node.kill()
+                node.start()
+                self.assertEqual(wait_for(lambda: ask(node, "DEBUG", "DIGEST"), "data", 60), digest)
 
     def test_changes_during_a_snapshot_fit(self):
         with small_cluster("--snapshot-rate", "1mb", sizes=[512]) as (cluster, client):
