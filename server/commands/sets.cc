@@ -99,16 +99,14 @@ void need_members(Context& context, const store::Set& set, std::uint64_t count) 
                (content_bytes_max(set) / set.size() + 1 + resp::Writer::kElementBytes));
 }
 
-void take_random(Context& context, store::Set& set) {
-  set.take(context.random.below(set.size()), [&](std::string_view member) { context.reply.bulk(member); });
-}
-
 void pop_one(Context& context, std::string_view key) {
   store::Set* set = nullptr;
   if (!find_for_write(context, key, set)) return;
   if (set == nullptr) return context.reply.null();
-  need_members(context, *set, 1);
-  take_random(context, *set);
+  set->take(context.random.below(set->size()), [&](std::string_view member) {
+    context.need_reply(member.size());
+    context.reply.bulk(member);
+  });
   changed(context, key);
   context.notify(Event::kSet, "spop", key);
   remove_if_empty(context, key, *set);
@@ -130,7 +128,7 @@ void pop_many(Context& context, std::string_view key, std::uint64_t count) {
   context.reply.set(count);
   Breaths breaths(context);
   for (; count > 0; --count) {
-    take_random(context, *set);
+    set->take(context.random.below(set->size()), [&](std::string_view member) { context.reply.bulk(member); });
     breaths.step();
   }
 }

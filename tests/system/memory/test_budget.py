@@ -29,6 +29,15 @@ class Replies(unittest.TestCase):
             self.assertEqual(client.ask("DBSIZE"), 230)
             cluster.wait_equal()
 
+    def test_spop_does_not_remove_a_member_that_it_cannot_return(self):
+        with small_cluster(sizes=[640]) as (_, client):
+            client.ask("SADD", "k", b"e" * 150 * MB, *range(9))
+            fill(client)
+            for _ in range(60):
+                reply = client.call("SPOP", "k")
+                self.assertTrue(lacks_memory(reply) or reply.value.isdigit())
+            self.assertEqual(client.ask("SCARD", "k"), 1)
+
     def test_only_the_leader_builds_a_large_reply(self):
         with small_cluster("--maxmemory", "256mb") as (cluster, client):
             fill_list(client, "q", 200)
