@@ -143,6 +143,17 @@ std::optional<std::span<const std::string_view>> conditions_and_fields(Context& 
   return fields;
 }
 
+// A journal keeps a copy of each field whose expiry time changes.
+void need_journaled_values(Context& context, const store::Hash* hash, std::span<const std::string_view> fields) {
+  if (hash == nullptr || context.store.journal() == nullptr) return;
+  store::NumberText scratch;
+  Breaths breaths(context);
+  for (const std::string_view field : fields) {
+    breaths.step();
+    context.need(hash->get(field, scratch).value_or("").size());
+  }
+}
+
 Answer expire_field(Context& context, store::Hash& hash, std::string_view field, std::int64_t when,
                     const ExpiryConditions& conditions, FieldChanges& changes) {
   const std::optional<std::uint64_t> present = hash.deadline_ms(field);
@@ -161,6 +172,7 @@ void expire_fields(Context& context, TimeKind kind) {
   ExpiryConditions conditions;
   const auto fields = conditions_and_fields(context, conditions);
   if (!fields) return;
+  need_journaled_values(context, hash, *fields);
   context.reply.array(fields->size());
   FieldChanges changes;
   Breaths breaths(context);
@@ -233,6 +245,7 @@ void hpersist(Context& context) {
   if (!find_for_write(context, key, hash)) return;
   const auto fields = fields_argument(context, 2);
   if (!fields) return;
+  need_journaled_values(context, hash, *fields);
   context.reply.array(fields->size());
   FieldChanges changes;
   Breaths breaths(context);

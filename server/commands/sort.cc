@@ -128,6 +128,7 @@ std::optional<std::string> field_of(Context& context, std::string_view key, std:
   store::NumberText scratch;
   const std::optional<std::string_view> value = static_cast<const store::Hash*>(found->object())->get(field, scratch);
   if (!value) return std::nullopt;
+  if (value->size() > store::Key::kInlineMax) context.need(2 * value->size());
   return std::string(*value);
 }
 

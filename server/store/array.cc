@@ -49,6 +49,7 @@ void Array::count_chunk(const ArrayChunk& chunk) {
   content_bytes_ += chunk.bytes();
   bytes_ += static_cast<std::int64_t>(chunk.memory());
   shared_.memory += static_cast<std::int64_t>(chunk.memory());
+  shared_.note_element(static_cast<std::int64_t>(chunk.bytes()));
 }
 
 void Array::uncount_chunk(const ArrayChunk& chunk) {

@@ -121,6 +121,7 @@ class Collection : public Object {
   void add_bytes(std::int64_t bytes) {
     if (form_ == Form::kTable) table_->bytes += bytes;
     shared_.memory += bytes;
+    shared_.note_element(bytes);
   }
   [[nodiscard]] std::int64_t small_bytes() const {
     const std::size_t bytes = form_ == Form::kPacked ? packed_.bytes() : integers_.bytes();

@@ -122,6 +122,7 @@ ExpiringFields::~ExpiringFields() {
 void ExpiringFields::add_bytes(std::int64_t bytes) {
   bytes_ += bytes;
   shared_.memory += bytes;
+  shared_.note_element(bytes);
 }
 
 std::size_t ExpiringFields::expired() const {

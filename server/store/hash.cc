@@ -164,7 +164,8 @@ bool Hash::set_in_table(std::string_view field, std::string_view value) {
     return false;
   }
   Field* const made = make_field(field, value);
-  add_bytes(FieldTraits::bytes(made) - FieldTraits::bytes(present));
+  add_bytes(-FieldTraits::bytes(present));
+  add_bytes(FieldTraits::bytes(made));
   std::free(present);
   present = made;
   return false;

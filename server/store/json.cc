@@ -36,8 +36,13 @@ void Json::for_each_text(std::size_t first, std::size_t count, Breather& breathe
   }
 }
 
+void Json::note_new(json::Page& page) {
+  page.epoch = shared_.epoch;
+  shared_.note_element(static_cast<std::int64_t>(page.text().size()));
+}
+
 void Json::adopt(std::vector<json::Page> pages) {
-  for (json::Page& page : pages) page.epoch = shared_.epoch;
+  for (json::Page& page : pages) note_new(page);
   recount([&] { pages_ = json::Pages(std::move(pages)); });
 }
 
@@ -101,7 +106,7 @@ void Json::replace(std::vector<json::Pages::Replacement> replacements, json::Bud
       write_part(pages_[number]);
       steps.step(pages_[number].text().size());
     }
-    for (json::Page& page : one.pages) page.epoch = shared_.epoch;
+    for (json::Page& page : one.pages) note_new(page);
   }
   for (auto one = replacements.rbegin(); shared_.observer != nullptr && one != replacements.rend(); ++one) {
     report(&ValueObserver::list_erased, one->first, one->count);

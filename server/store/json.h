@@ -75,6 +75,7 @@ class Json final : public Object {
   void adopt(std::vector<json::Page> pages);
   template <class Visit>
   void for_each_text(std::size_t first, std::size_t count, Breather& breather, Visit visit) const;
+  void note_new(json::Page& page);
   void write_part(json::Page& page) const;
 
   json::Pages pages_;

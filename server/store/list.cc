@@ -52,6 +52,7 @@ void List::become_row() {
 
 void List::count(const Totals& added, const Totals& removed) {
   shared_.memory += static_cast<std::int64_t>(added.bytes - removed.bytes);
+  shared_.note_element(static_cast<std::int64_t>(added.bytes));
   if (!is_row_) return;
   row_->totals.count += added.count - removed.count;
   row_->totals.bytes += added.bytes - removed.bytes;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -41,6 +42,14 @@ enum class Type : std::uint8_t {
 struct Shared {
   // Bytes of keys and values, approximately.
   std::int64_t memory = 0;
+  // An upper bound on the size of any element that is not stored in pages. Each complete walk corrects it.
+  std::int64_t longest_element = 0;
+  std::int64_t longest_since_walk_began = 0;
+  void note_element(std::int64_t bytes) {
+    if (bytes <= longest_since_walk_began) return;
+    longest_since_walk_began = bytes;
+    longest_element = std::max(longest_element, bytes);
+  }
   std::uint64_t hash_seed = 0;
   ExpiryClock clock;
 

@@ -341,6 +341,7 @@ class Store {
   // The setting that holds commands::MemoryBudget; no directive. It is not data, so `digest` leaves it out.
   static constexpr std::string_view kMemoryBudget = "maxmemory-budget";
   [[nodiscard]] std::uint64_t used_memory() const { return static_cast<std::uint64_t>(shared_.memory); }
+  [[nodiscard]] std::uint64_t longest_element() const { return static_cast<std::uint64_t>(shared_.longest_element); }
   // Frees up to so many keys whose deadline the applied clock has passed, or a few fields for each; returns how many.
   // Invisible but for `on_expired` and `on_fields_expired`.
   std::size_t expire_due(std::size_t count);
@@ -532,8 +533,7 @@ class Store {
   std::deque<std::unique_ptr<Database>> garbage_databases_;
   std::uint64_t freed_count_ = 0;
 
-  // The walk: the databases as they were numbered when it began, where in them it is, and objects met and not yet
-  // walked.
+  // The walk: the databases as they were numbered when it began, its position, and the objects that it has yet to walk.
   std::vector<Database*> walk_databases_;
   std::size_t walk_database_ = 0;
   std::uint32_t walk_slot_ = 0;

@@ -19,6 +19,7 @@ Stream::~Stream() {
 void Stream::add_bytes(std::int64_t bytes) {
   bytes_ += bytes;
   shared_.memory += bytes;
+  shared_.note_element(bytes);
 }
 
 void Stream::add_node_bytes(std::int64_t bytes) {

@@ -25,6 +25,7 @@ void put_record(Shared& shared, Record kind, const RecordBody& body, std::string
   put_number(shared.walked, prefix.size() + body.size());
   shared.walked += prefix;
   body.for_each_piece([&shared](std::string_view piece) {
+    shared.note_element(static_cast<std::int64_t>(piece.size()));
     while (!piece.empty() && shared.walking) {
       const std::string_view slice = piece.substr(0, Store::kWalkPiece);
       shared.walked += slice;
@@ -45,6 +46,7 @@ void Store::begin_walk(std::function<void()> before_copy) {
   shared_.before_copy = std::move(before_copy);
   ++shared_.epoch;
   shared_.walking = true;
+  shared_.longest_since_walk_began = 0;
   walk_databases_.clear();
   for (std::uint32_t db = 0; db < databases_.size(); ++db) {
     databases_[db]->walk_number = db;
@@ -238,6 +240,7 @@ bool Store::walk(std::string& to, std::size_t bytes) {
   const bool all = walk_objects_.empty() && walk_database_ == walk_databases_.size();
   if (all && !walk_ended_) {
     walk_ended_ = true;
+    shared_.longest_element = shared_.longest_since_walk_began;
     shared_.walked.push_back(static_cast<char>(Record::kEnd));
     put_number(shared_.walked, 0);
     // Nothing is left to be copied from here on.

@@ -47,14 +47,18 @@ void MachineMemory::measure_overhead(std::uint64_t transient_bytes) {
 void MachineMemory::divide() {
   if (!known()) return;
   const std::uint64_t reserve = process_.reserve_bytes();
-  const std::uint64_t left = excess(physical_data_max(), sampled_data_);
+  // Many commands copy an element for a moment, also at apply. The node's own memory suffices only for a short one.
+  const std::uint64_t for_copy = excess(state_.store() == nullptr ? 0 : state_.store()->longest_element(), reserve / 8);
+  const std::uint64_t unused = excess(physical_data_max(), sampled_data_);
+  const std::uint64_t withheld = std::min(for_copy, excess(unused, reserve));
+  const std::uint64_t left = unused - withheld;
   own_bytes_ = std::min(reserve, left) / 2;
   budget_ = left - own_bytes_;
-  free_ = process_.free_bytes();
+  free_ = excess(process_.free_bytes(), withheld);
   queue_bytes_ = std::max(own_bytes_ / 8, kBufferBytesMin);
   // New keys may reuse the gaps that deleted ones have left. The limit ignores small changes, so that it is steady.
   const std::uint64_t fitting =
-      excess(physical_data_max() + std::min(process_.fragmented_bytes, reserve / 4), reserve) + 1;
+      excess(physical_data_max() + std::min(process_.fragmented_bytes, reserve / 4), reserve + for_copy) + 1;
   if (fitting + reserve / 16 < automatic_data_max_ || fitting > automatic_data_max_ + reserve / 8)
     automatic_data_max_ = fitting;
 }

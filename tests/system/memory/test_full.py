@@ -160,7 +160,7 @@ class Data(unittest.TestCase):
         for kind, add in kinds.items():
             with self.subTest(kind), small_cluster(sizes=[640]) as (cluster, client):
                 node = cluster.nodes[0]
-                for number, size in enumerate([150] + [20] * 12):
+                for number, size in enumerate([150] + [20] * 8):
                     self.assertEqual([reply for reply in pipeline(client, add(number, size)) if reply.is_error], [])
                 fill(client)
                 digest = client.ask("DEBUG", "DIGEST")
@@ -169,6 +169,26 @@ class Data(unittest.TestCase):
                 node.kill()
                 node.start()
                 self.assertEqual(wait_for(lambda: ask(node, "DEBUG", "DIGEST"), "data", 60), digest)
+
+    def test_there_is_room_to_copy_the_longest_element(self):
+        long = b"e" * 150 * MB
+        cases = [(("RPUSH", "k", long, "a"), ("LSET", "k", 0, "b")), (("SADD", "k", long), ("SRANDMEMBER", "k", -2)),
+                 (("HSET", "k", "f", long), ("HEXPIRE", "k", 9999, "FIELDS", 1, "f")),
+                 (("HSET", "k", "f", long), ("SORT", "names", "BY", "*->f", "ALPHA")),
+                 (("ZADD", "k", 1, long, 2, "a"), ("ZREMRANGEBYRANK", "k", 0, 0)),
+                 (("XADD", "k", "1-1", "f", long), ("XDEL", "k", "1-1")), (("ARSET", "k", 0, long), ("ARDEL", "k", 0))]
+        for add, copying in cases:
+            with self.subTest(copying), small_cluster(sizes=[640]) as (cluster, client):
+                client.ask(*add)
+                client.ask("RPUSH", "names", "k")
+                client.ask("DEL", *fill(client)[:500])
+                limit = int(raft_info(cluster.nodes[0])["raft_data_memory_max"])
+                for requests in (transaction(copying, ("GET", "other")), [copying]):
+                    reply = pipeline(client, requests)[-1]
+                    self.assertTrue(lacks_memory(reply) or not reply.is_error, reply.raw[:100])
+                client.ask("DEL", "k")
+                wait_for(lambda: client.ask("SAVE") and
+                         int(raft_info(cluster.nodes[0])["raft_data_memory_max"]) > limit + 100 * MB, "higher limit")
 
     def test_changes_during_a_snapshot_fit(self):
         with small_cluster("--snapshot-rate", "1mb", sizes=[512]) as (cluster, client):
