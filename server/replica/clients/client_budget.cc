@@ -202,8 +202,9 @@ void ClientBudget::end_turns() {
     reserved_ -= oldest.bytes;
   }
   Session* const receiver = receiver_ == kNoSession ? nullptr : sessions_.find(receiver_);
+  // A write that waits for memory for its data may need what the waiting clients hold.
   if (receiver != nullptr && receiver->budget.turn != Turn::kNone && !receiver->held(Hold::kSlowReader) &&
-      (receiver->transaction.open || receiver->command_number == received_request_)) {
+      !receiver->held(Hold::kMemory) && (receiver->transaction.open || receiver->command_number == received_request_)) {
     return;
   }
   if (receiver != nullptr) receiver->budget.turn = Turn::kNone;
@@ -223,6 +224,22 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
   return waited_us > (is_hopeless ? kShortPatience_us : kLongPatience_us) ? Turn::kLastTry : Turn::kNone;
 }
 
+// The first waiter may need memory that the requests of later ones hold. Those go first if they can finish with little
+// more, and they are refused first. Returns the end if nobody has a turn.
+std::deque<ClientBudget::Waiter>::iterator ClientBudget::next_waiter() {
+  const auto first = waiting_.begin();
+  const Turn turn = sessions_.find(first->session) == nullptr ? Turn::kGiven : turn_of(*first);
+  if (turn == Turn::kGiven) return first;
+  if (turn == Turn::kNone && (receiver_ != kNoSession || reserved_ != 0)) return waiting_.end();
+  const auto holder = std::ranges::find_if(waiting_, [&](const Waiter& waiter) {
+    const Session* const session = sessions_.find(waiter.session);
+    const std::uint64_t held = session == nullptr ? 0 : request_bytes(*session);
+    if (turn == Turn::kLastTry) return held >= kLargeHolderBytes && turn_of(waiter) != Turn::kNone;
+    return held > kSmallBytes && (!waiter.receives || waiter.bytes <= held) && turn_of(waiter) == Turn::kGiven;
+  });
+  return holder == waiting_.end() && turn == Turn::kLastTry ? first : holder;
+}
+
 void ClientBudget::release(const std::function<void(Session&)>& resume) {
   ++turns_since_judged_;
   end_turns();
@@ -240,16 +257,8 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
   if (receiver_ == kNoSession) machine_.sample();
   const Slice slice(host_);
   for (std::size_t left = waiting_.size(); left > 0 && !slice.over(); --left, end_turns()) {
-    auto next = waiting_.begin();
-    if (sessions_.find(next->session) != nullptr && turn_of(*next) == Turn::kNone) {
-      if (receiver_ != kNoSession || reserved_ != 0) return;
-      // The first one may be waiting for memory that the requests of later ones hold.
-      next = std::ranges::find_if(waiting_, [this](const Waiter& waiter) {
-        const Session* const holder = sessions_.find(waiter.session);
-        return holder != nullptr && request_bytes(*holder) > kSmallBytes && turn_of(waiter) == Turn::kGiven;
-      });
-      if (next == waiting_.end()) return;
-    }
+    const auto next = next_waiter();
+    if (next == waiting_.end()) return;
     const Waiter first = *next;
     Session* const session = sessions_.find(first.session);
     const Turn turn = turn_of(first);
@@ -270,9 +279,10 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
 
 // ---- Eviction
 
-void ClientBudget::tick(bool writes_wait) {
+void ClientBudget::tick(bool writes_wait, bool writes_advance) {
   if (!machine_.known()) return;
-  exhausted_s_ = machine_.is_automatic() && machine_.free_budget() == 0 ? exhausted_s_ + (writes_wait ? 1 : 0) : 0;
+  const bool is_exhausted = machine_.free_budget() == 0 || (writes_wait && !writes_advance);
+  exhausted_s_ = machine_.is_automatic() && is_exhausted ? exhausted_s_ + (writes_wait ? 1 : 0) : 0;
   const bool is_short = machine_.free_budget() == 0 || writes_wait ||
                         (!waiting_.empty() && now_.monotonic_us > progress_us_ + 2 * kShortPatience_us);
   const bool is_half_used = machine_.free_budget() < machine_.budget() / 2;

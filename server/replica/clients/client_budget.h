@@ -51,8 +51,9 @@ class ClientBudget {
 
   // Calls `resume` for the sessions whose turn has come. Call it in each event loop iteration.
   void release(const std::function<void(Session&)>& resume);
-  // Call it once a second, after a sample. `writes_wait` means that writes wait for memory for their data.
-  void tick(bool writes_wait);
+  // Call it once a second, after a sample. `writes_wait` means that writes wait for memory for their data, and
+  // `writes_advance` that one of them has ended its wait since the last call.
+  void tick(bool writes_wait, bool writes_advance);
   [[nodiscard]] std::size_t waiting() const { return waiting_.size() + throttled_.size(); }
   // Returns true if writes have waited so long for the budget that closing stalled clients cannot have helped.
   [[nodiscard]] bool stays_exhausted() const { return exhausted_s_ > kWriteWaitMax_s; }
@@ -78,6 +79,7 @@ class ClientBudget {
   [[nodiscard]] bool may_grow_reply(const Session& session, std::size_t size, std::size_t more);
   [[nodiscard]] Admission wait(Session& session, const Waiter& waiter);
   [[nodiscard]] Turn turn_of(const Waiter& waiter) const;
+  [[nodiscard]] std::deque<Waiter>::iterator next_waiter();
   void end_turns();
   void resume_throttled();
   void evict_stalled(std::vector<Session*>& stalled);
@@ -102,7 +104,7 @@ class ClientBudget {
   std::uint64_t progress_us_ = 0;       // when the first waiter became the first, or memory was last seen to drain
   std::size_t unsent_at_tick_ = 0;
   std::uint64_t noted_traffic_ = 0;  // the bytes of requests and replies that have been reported as growth
-  std::uint32_t exhausted_s_ = 0;    // how long writes have waited since any of the budget was free
+  std::uint32_t exhausted_s_ = 0;    // how long writes have waited without progress, or with no budget free
   std::uint64_t turn_input_bytes_ = 0;
   std::uint64_t next_eviction_us_ = 0;
   std::uint64_t last_turn_us_ = 0;

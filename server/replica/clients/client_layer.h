@@ -143,7 +143,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] Redirects& redirects() { return redirects_; }
   [[nodiscard]] Proposer& proposer() { return proposer_; }
   [[nodiscard]] ClientBudget& budget() { return budget_; }
-  void tick_budget() { budget_.tick(memory_.any_waiting()); }
+  void tick_budget() { budget_.tick(memory_.any_waiting(), memory_.take_progress()); }
   [[nodiscard]] ForwardedChanges& forwarded_changes() { return forwarded_changes_; }
   [[nodiscard]] ProxiedClients& proxied() { return proxied_; }
   [[nodiscard]] RedisReplicas& redis_replicas() { return redis_replicas_; }

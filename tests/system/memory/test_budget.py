@@ -76,6 +76,26 @@ class Clients(unittest.TestCase):
                 self.assertEqual(set(all_at_once(port, 50, [("SET", "k", b"x" * 8 * MB)])), {5})
                 self.assertEqual(set(all_at_once(port, 50, transaction(*[("SET", "k", b"x" * 10_000)] * 500))), {2506})
 
+    def test_large_writes_and_reads_do_not_wait_for_each_other_forever(self):
+        with small_cluster(sizes=[256]) as (cluster, client), ThreadPoolExecutor() as pool:
+            fill_list(client, "list", 8)
+            fill_list(client, "rest", 45)
+            for _ in range(5):
+                reads = pool.submit(all_at_once, cluster.proxy.port, 60, [("LRANGE", "list", 0, -1)])
+                for reply in all_at_once(cluster.proxy.port, 4, [("SADD", "set", b"e" * 30 * MB)]):
+                    self.assertTrue(reply == len(":1\r\n") or reply.startswith(b"OOM "), reply)
+                self.assertEqual([size for size in reads.result() if not isinstance(size, int)], [])
+                client.ask("DEL", "set")
+
+    def test_a_large_write_does_not_wait_forever_for_a_part_of_the_budget(self):
+        with small_cluster(sizes=[512]) as (cluster, client), cluster.connect() as holder:
+            fill_list(client, "list", 160)
+            holder.ask("CLIENT", "NO-EVICT", "ON")
+            holder.send("LRANGE", "list", 0, -1)
+            holder.file.readline()
+            self.assertRegex(all_at_once(cluster.proxy.port, 1, [("SADD", "set", b"e" * 85 * MB)])[0], b"^OOM ")
+            self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+
     def test_stalled_clients_are_closed_for_the_others(self):
         name = b"n" * MB
         hoards = [lambda i: [("LRANGE", "list", 0, -1)], lambda i: [("MULTI",), *[("GET", name)] * 10],

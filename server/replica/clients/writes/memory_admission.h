@@ -5,6 +5,7 @@
 #include <deque>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/replica/clients/client_budget.h"
@@ -60,8 +61,11 @@ class MemoryAdmission {
         if (session->held(Hold::kMemory)) waiting_.push_back(id);
       }
       waiting_.pop_front();
+      has_progressed_ = true;
     } while (!waiting_.empty() && !slice.over());
   }
+  // Returns true if a write has ended its wait since the last call.
+  [[nodiscard]] bool take_progress() { return std::exchange(has_progressed_, false); }
 
  private:
   [[nodiscard]] std::uint64_t bytes_needed(const commands::MemoryDemand& demand, bool is_transaction) const;
@@ -76,6 +80,7 @@ class MemoryAdmission {
 
   std::deque<SessionId> waiting_;
   std::vector<std::string_view> read_arguments_;
+  bool has_progressed_ = false;
 };
 
 }  // namespace redraft::replica
