@@ -1,7 +1,10 @@
 #include "server/commands/table/sets.h"
 
+#include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "server/commands/arguments.h"
 #include "server/commands/containers.h"
@@ -93,10 +96,21 @@ void smove(Context& context) {
 
 namespace {
 
-// The members are not chosen yet, so their average size stands for them.
-void need_members(Context& context, const store::Set& set, std::uint64_t count) {
-  context.need(std::min<std::uint64_t>(count, set.size()) *
-               (content_bytes_max(set) / set.size() + 1 + resp::Writer::kElementBytes));
+// Announces the reply. If the whole set would not fit, the members are chosen here, and their ranks are returned in
+// descending order, in which no removal changes a later one.
+std::vector<std::uint64_t> need_members(Context& context, const store::Set& set, std::uint64_t count) {
+  std::vector<std::uint64_t> ranks;
+  if (count >= set.size() || content_bytes_max(set) <= context.memory_left) {
+    context.need(std::min<std::uint64_t>(count, set.size()) *
+                 (content_bytes_max(set) / set.size() + 1 + resp::Writer::kElementBytes));
+    return ranks;
+  }
+  choose_distinct(context, set.size(), count, [&](std::uint64_t rank) {
+    context.need_reply(set.at(rank).size());
+    ranks.push_back(rank);
+  });
+  std::ranges::sort(ranks, std::greater());
+  return ranks;
 }
 
 void pop_one(Context& context, std::string_view key) {
@@ -116,7 +130,7 @@ void pop_many(Context& context, std::string_view key, std::uint64_t count) {
   store::Set* set = nullptr;
   if (!find_for_write(context, key, set)) return;
   if (set == nullptr || count == 0) return context.reply.set(0);
-  need_members(context, *set, count);
+  const std::vector<std::uint64_t> ranks = need_members(context, *set, count);
   context.notify(Event::kSet, "spop", key);
   changed(context, key);
   if (count >= set->size()) {
@@ -127,8 +141,9 @@ void pop_many(Context& context, std::string_view key, std::uint64_t count) {
   }
   context.reply.set(count);
   Breaths breaths(context);
-  for (; count > 0; --count) {
-    set->take(context.random.below(set->size()), [&](std::string_view member) { context.reply.bulk(member); });
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const std::uint64_t rank = ranks.empty() ? context.random.below(set->size()) : ranks[i];
+    set->take(rank, [&](std::string_view member) { context.reply.bulk(member); });
     breaths.step();
   }
 }

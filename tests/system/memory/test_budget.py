@@ -31,11 +31,13 @@ class Replies(unittest.TestCase):
 
     def test_spop_does_not_remove_a_member_that_it_cannot_return(self):
         with small_cluster(sizes=[640]) as (_, client):
-            client.ask("SADD", "k", b"e" * 150 * MB, *range(9))
+            client.ask("SADD", "k", b"e" * 150 * MB, *range(300))
             fill(client)
-            for _ in range(60):
-                reply = client.call("SPOP", "k")
-                self.assertTrue(lacks_memory(reply) or reply.value.isdigit())
+            popped = []
+            for count in [(40,)] * 20 + [(7,)] * 20 + [()] * 300:
+                if not lacks_memory(reply := client.call("SPOP", "k", *count)):
+                    popped += reply.plain() if count else [reply.plain()]
+            self.assertEqual(sorted(map(int, popped)), list(range(300)))
             self.assertEqual(client.ask("SCARD", "k"), 1)
 
     def test_only_the_leader_builds_a_large_reply(self):
