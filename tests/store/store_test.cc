@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "server/store/body_hash.h"
 #include "tests/store/draw.h"
 #include "tests/store/no_breath.h"
 
@@ -175,6 +176,58 @@ std::vector<std::string> snapshot_of(Store& store) {
   store.begin_walk();
   while (store.walk(pieces.back())) pieces.emplace_back();
   return pieces;
+}
+
+TEST(Store, LongElementsPassThroughASnapshotInSlices) {
+  for (std::uint64_t seed = 1; seed <= testing::seeds(3); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Draw draw(seed);
+    Store store({.databases = 1, .hash_seed = seed});
+    const auto element = [&] { return std::to_string(draw.next()) + std::string(draw.below(1 << 20) * 3, 'e'); };
+    store.begin_entry(1, 1);
+    Set& set = store.create_set(0, "set");
+    for (int i = 0; i < 30; ++i) set.add(element());
+    store.create_list(0, "list").push_back(element());
+    store.set_string(0, element(), "value", 0);
+    const std::string digest = digest_of(store);
+    const std::uint64_t longest = store.longest_element();
+
+    std::vector<std::string> pieces;
+    std::size_t ahead_max = 0;
+    store.begin_walk([&] {
+      ahead_max = std::max(ahead_max, store.walked_ahead());
+      while (store.walked_ahead() > 0) ASSERT_TRUE(store.walk(pieces.emplace_back(), 0));
+    });
+    static_cast<Set&>(*store.find_for_change(0, "set")->object()).remove(set.at(draw.below(set.size())));
+    for (bool more = true; more;) {
+      std::string piece;
+      more = store.walk(piece);
+      pieces.push_back(std::move(piece));
+    }
+    EXPECT_LT(ahead_max, 2 * Store::kWalkPiece);
+    const std::unique_ptr<Store> restored = restored_from(pieces);
+    ASSERT_NE(restored, nullptr);
+    EXPECT_EQ(digest_of(*restored), digest);
+    EXPECT_NEAR(static_cast<double>(restored->longest_element()), static_cast<double>(longest), 1000);
+  }
+}
+
+// Audits compare these hashes with those of older releases.
+TEST(Store, ABodyHasTheHashesOfItsContent) {
+  Draw draw(1);
+  for (int i = 0; i < 200; ++i) {
+    RecordBody body;
+    std::string whole;
+    std::vector<std::string> strings(draw.below(5));
+    for (std::string& one : strings) {
+      one = text(draw, 3 * RecordBody::kLongBytes);
+      put_bytes(body, one);
+      put_bytes(whole, one);
+    }
+    const std::uint64_t seed = draw.one_in(3) ? 0 : draw.next();
+    ASSERT_EQ(hash64(body, seed), XXH3_64bits_withSeed(whole.data(), whole.size(), seed));
+    ASSERT_TRUE(XXH128_isEqual(hash128(body), XXH3_128bits(whole.data(), whole.size())));
+  }
 }
 
 TEST(Store, ASnapshotIsTheStateWhenItsWalkBeganAndGoesOnAlike) {
