@@ -96,11 +96,12 @@ void smove(Context& context) {
 
 namespace {
 
-// Announces the reply. If the whole set would not fit, the members are chosen here, and their ranks are returned in
-// descending order, in which no removal changes a later one.
+// Announces the reply. The members of a large set may be far from their average size, so they are chosen here. Their
+// ranks are returned in descending order, in which no removal changes a later one.
 std::vector<std::uint64_t> need_members(Context& context, const store::Set& set, std::uint64_t count) {
+  constexpr std::uint64_t kLargeSetBytes = std::uint64_t{8} << 20;  // it decides the draws, so it must not change
   std::vector<std::uint64_t> ranks;
-  if (count >= set.size() || content_bytes_max(set) <= context.memory_left) {
+  if (count >= set.size() || content_bytes_max(set) < kLargeSetBytes || !context.has(Feature::kMachineBudget)) {
     context.need(std::min<std::uint64_t>(count, set.size()) *
                  (content_bytes_max(set) / set.size() + 1 + resp::Writer::kElementBytes));
     return ranks;
