@@ -42,7 +42,7 @@ enum class Type : std::uint8_t {
 struct Shared {
   // Bytes of keys and values, approximately.
   std::int64_t memory = 0;
-  // An upper bound on the size of any element that is not stored in pages. Each complete walk corrects it.
+  // At least the size of the longest element of any collection. Each complete walk corrects it, and counts names too.
   std::int64_t longest_element = 0;
   std::int64_t longest_since_walk_began = 0;
   void note_element(std::int64_t bytes) {
