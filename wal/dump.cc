@@ -50,12 +50,13 @@ Status dump(FileSystem& files, const std::string& directory, const std::function
                          .salt = 0,
                          .size = std::max(*size, kSegmentSizeMin) / kSectorSize * kSectorSize};
     if (*found) header = **found;
-    auto scan = scan_segment(**file, header, {});
+    std::vector<ScannedRecord> records;
+    auto scan = scan_segment(**file, header, {}, [&](const ScannedRecord& record) { records.push_back(record); });
     if (!scan) return scan.error();
     line(name + " segment " + std::to_string(header.number) + " size " + std::to_string(header.size) +
          (*found ? "" : ", header corrupt") + (scan->used ? "" : ", unused"));
     std::uint64_t cursor = kRecordsBegin;
-    for (const ScannedRecord& record : scan->records) {
+    for (const ScannedRecord& record : records) {
       if (record.offset != cursor) {
         line("  offset " + std::to_string(cursor) + " no valid record in " + std::to_string(record.offset - cursor) +
              " bytes");

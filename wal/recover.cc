@@ -19,12 +19,7 @@ struct Candidate {
   std::uint64_t file_size = 0;
   SegmentHead head;
   SegmentScan scan;
-  bool has_records = false;  // `scan.records` is complete
-
-  void drop_records() {
-    scan.records = std::vector<ScannedRecord>();
-    has_records = false;
-  }
+  bool is_scanned = false;
 };
 
 class Recoverer {
@@ -83,7 +78,6 @@ class Recoverer {
       return std::pair(a.header.number, a.name_number) < std::pair(b.header.number, b.name_number);
     });
     bool beginning_is_known = false;
-    bool holds_records = false;
     for (auto candidate = candidates_.rbegin(); candidate != candidates_.rend(); ++candidate) {
       if (candidate->header.number < out_.first_segment) continue;
       if (candidate->header_readable) {
@@ -97,27 +91,25 @@ class Recoverer {
         candidate->scan.used = true;
         continue;
       }
-      if (Status scanned = scan(*candidate); !scanned) return scanned;
-      for (const ScannedRecord& record : candidate->scan.records) {
+      const Status scanned = scan(*candidate, [&](const ScannedRecord& record) {
         if (record.header.type == RecordType::kSegmentStart) candidate->head.start = record;
-        if (record.header.type == RecordType::kCaller || record.body.first_segment < out_.first_segment) continue;
+        if (record.header.type == RecordType::kCaller || record.body.first_segment < out_.first_segment) return;
         out_.first_segment = record.body.first_segment;
         out_.first_sequence = record.body.first_sequence;
-      }
+      });
+      if (!scanned) return scanned;
       beginning_is_known = beginning_is_known || candidate->head.start;
-      // Only the newest segment's records wait in memory, however many segments have a corrupt head.
-      if (candidate->scan.used && std::exchange(holds_records, true)) candidate->drop_records();
     }
     return Done{};
   }
 
-  Status scan(Candidate& candidate) {
+  Status scan(Candidate& candidate, const ScanVisitor& visit) {
     auto file = files_.open(candidate.path, OpenMode::kRead);
     if (!file) return file.error();
-    auto scanned = scan_segment(**file, candidate.header, callbacks_.watermark);
+    auto scanned = scan_segment(**file, candidate.header, callbacks_.watermark, visit);
     if (!scanned) return scanned.error();
-    candidate.scan = std::move(*scanned);
-    candidate.has_records = true;
+    candidate.scan = *scanned;
+    candidate.is_scanned = true;
     return Done{};
   }
 
@@ -218,13 +210,10 @@ class Recoverer {
     expected_ = std::max(out_.first_sequence, out_.recovery.skipped_before);
     for (std::size_t i = out_.segments.size(); i < candidates_.size(); ++i) {
       Candidate& candidate = candidates_[i];
-      if (Status scanned = candidate.has_records ? Status(Done{}) : scan(candidate); !scanned) return scanned;
-      watermark_found_ = std::max(watermark_found_, candidate.scan.watermark);
       auto segment = std::make_unique<Segment>(candidate.header, candidate.path, nullptr, expected_);
       if (!candidate.header_readable) damaged(candidate.path, 0, expected_, expected_);
       appendable_ = candidate.header_readable;
-      take_records(candidate, *segment, i + 1 == candidates_.size());
-      candidate.drop_records();
+      if (Status taken = take_records(candidate, *segment, i + 1 == candidates_.size()); !taken) return taken;
       out_.segments.push_back(std::move(segment));
     }
     if (!candidates_.empty() && !out_.recovery.cut) finish_last(candidates_.back(), *out_.segments.back());
@@ -252,46 +241,55 @@ class Recoverer {
     return Done{};
   }
 
-  void take_records(const Candidate& candidate, Segment& segment, bool is_last) {
-    const std::uint64_t limit = limit_of(candidate);
-    std::uint64_t cursor = kRecordsBegin;
-    out_.unvouched_begin = 0;
-    for (const ScannedRecord& record : candidate.scan.records) {
-      if (record.offset >= limit) break;
-      if (record.header.sequence < expected_) continue;  // cannot be written by us; a hole for what follows
-      const bool in_place = record.offset == cursor;
-      const bool in_order =
-          record.header.sequence == expected_ && (!chain_known_ || record.header.previous_crc == chain_crc_);
-      if (!in_place || !in_order) {
-        // A whole segment start that does not continue the segment before: that one lost its end (row 11).
-        const bool before = in_place && cursor == kRecordsBegin;
-        const bool torn = watermark_found_ < expected_ && candidate.scan.unreadable_end <= cursor;
-        const bool may_cut = is_last && (torn || planted::is(planted::Bug::kCutIgnoresSyncedTo));
-        if (!before && (may_cut || planted::is(planted::Bug::kCutAtBadChecksum))) {
-          cut(candidate, cursor);
-          break;
-        }
-        appendable_ = false;
-        const bool blame_previous = before && !out_.segments.empty();
-        damaged(blame_previous ? out_.segments.back()->path() : candidate.path,
-                blame_previous ? out_.segments.back()->end() : cursor, expected_, record.header.sequence);
-      }
-      if (segment.empty()) segment.set_first(record.header.sequence);
-      expected_ = record.header.sequence;
-      if (record.header.type == RecordType::kCaller) {
-        segment.add(expected_, record.offset);
-        callbacks_.visitor(record.view(segment.number()));
-        ++expected_.value;
-      }
-      if (out_.unvouched_begin == 0 && record.header.sequence > watermark_found_) {
-        out_.unvouched_begin = record.offset;
-      }
-      chain_crc_ = record.header.header_crc;
-      chain_known_ = true;
-      cursor = record.end();
-      segment.set_end(cursor);
+  Status take_records(Candidate& candidate, Segment& segment, bool is_last) {
+    if (is_last && !candidate.is_scanned) {
+      if (Status scanned = scan(candidate, [](const ScannedRecord&) {}); !scanned) return scanned;
     }
-    if (out_.unvouched_begin == 0) out_.unvouched_begin = cursor;
+    const SegmentScan first_scan = candidate.scan;
+    watermark_found_ = std::max(watermark_found_, first_scan.watermark);
+    const std::uint64_t limit = limit_of(candidate);
+    out_.unvouched_begin = 0;
+    const Status scanned = scan(candidate, [&](const ScannedRecord& record) {
+      if (record.offset < limit && !out_.recovery.cut) take_record(record, candidate, segment, is_last);
+    });
+    if (!scanned) return scanned;
+    // Records that only the second scan could not read may have been taken for a torn tail.
+    if (is_last && candidate.scan.unreadable_end > first_scan.unreadable_end) {
+      return Error{ErrorCode::kIo, candidate.path + ": a part of the file became unreadable during recovery"};
+    }
+    watermark_found_ = std::max(watermark_found_, candidate.scan.watermark);
+    if (out_.unvouched_begin == 0) out_.unvouched_begin = segment.end();
+    return Done{};
+  }
+
+  void take_record(const ScannedRecord& record, const Candidate& candidate, Segment& segment, bool is_last) {
+    if (record.header.sequence < expected_) return;  // cannot be written by us; a hole for what follows
+    const std::uint64_t cursor = segment.end();
+    const bool in_place = record.offset == cursor;
+    const bool in_order =
+        record.header.sequence == expected_ && (!chain_known_ || record.header.previous_crc == chain_crc_);
+    if (!in_place || !in_order) {
+      // A whole segment start that does not continue the segment before: that one lost its end (row 11).
+      const bool before = in_place && cursor == kRecordsBegin;
+      const bool torn = watermark_found_ < expected_ && candidate.scan.unreadable_end <= cursor;
+      const bool may_cut = is_last && (torn || planted::is(planted::Bug::kCutIgnoresSyncedTo));
+      if (!before && (may_cut || planted::is(planted::Bug::kCutAtBadChecksum))) return cut(candidate, cursor);
+      appendable_ = false;
+      const bool blame_previous = before && !out_.segments.empty();
+      damaged(blame_previous ? out_.segments.back()->path() : candidate.path,
+              blame_previous ? out_.segments.back()->end() : cursor, expected_, record.header.sequence);
+    }
+    if (segment.empty()) segment.set_first(record.header.sequence);
+    expected_ = record.header.sequence;
+    if (record.header.type == RecordType::kCaller) {
+      segment.add(expected_, record.offset);
+      callbacks_.visitor(record.view(segment.number()));
+      ++expected_.value;
+    }
+    if (out_.unvouched_begin == 0 && record.header.sequence > watermark_found_) out_.unvouched_begin = record.offset;
+    chain_crc_ = record.header.header_crc;
+    chain_known_ = true;
+    segment.set_end(record.end());
   }
 
   void finish_last(const Candidate& candidate, const Segment& segment) {

@@ -36,8 +36,8 @@ struct RecoveryCallbacks {
   Log::Supersedes supersedes;  // may be empty
 };
 
-// Passes the log's records to the visitor, in order. An intact segment is read at most once, and the records of at most
-// two segments are in memory at a time.
+// Passes the log's records to the visitor, in order. Only one record is in memory at a time. The newest segment is read
+// twice, because its end decides whether damage before it is a torn tail; other intact segments are read at most once.
 [[nodiscard]] Result<RecoveredLog> recover(FileSystem& files, const std::string& directory, std::uint64_t segment_size,
                                            const RecoveryCallbacks& callbacks, OpenMode mode = OpenMode::kReadWrite);
 

@@ -1,7 +1,6 @@
 #include "wal/segment_scan.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "base/crc32c.h"
 #include "wal/file_window.h"
@@ -43,8 +42,11 @@ ScannedRecord without_payload(std::uint64_t offset, const RecordHeader& header, 
 
 class Scanner {
  public:
-  Scanner(File& file, const SegmentHeader& segment, const Log::Watermark& watermark)
-      : window_(file, segment.size, FileWindow::Unreadable::kIsDamage), segment_(segment), watermark_(watermark) {}
+  Scanner(File& file, const SegmentHeader& segment, const Log::Watermark& watermark, const ScanVisitor& visit)
+      : window_(file, segment.size, FileWindow::Unreadable::kIsDamage),
+        segment_(segment),
+        watermark_(watermark),
+        visit_(visit) {}
 
   Result<SegmentScan> run() {
     std::uint64_t offset = kRecordsBegin;
@@ -68,7 +70,7 @@ class Scanner {
       offset += header->size();
     }
     scan_.unreadable_end = window_.unreadable_end();
-    return std::move(scan_);
+    return scan_;
   }
 
  private:
@@ -95,19 +97,21 @@ class Scanner {
       record.payload = SharedBytes::copy_of(payload);
       if (watermark_) scan_.watermark = std::max(scan_.watermark, watermark_(record.view(segment_.number)));
     }
-    scan_.records.push_back(std::move(record));
+    visit_(record);
     return Done{};
   }
 
   FileWindow window_;
   const SegmentHeader& segment_;
   const Log::Watermark& watermark_;
+  const ScanVisitor& visit_;
   SegmentScan scan_;
 };
 
 }  // namespace
 
-Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::Watermark& watermark) {
+Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::Watermark& watermark,
+                                 const ScanVisitor& visit) {
   if (header.salt == 0) {
     SegmentScan nothing;
     auto salt = find_salt(file, header.records_end(), nothing.unreadable_end);
@@ -115,7 +119,7 @@ Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::W
     if (*salt == 0) return nothing;
     header.salt = *salt;
   }
-  return Scanner(file, header, watermark).run();
+  return Scanner(file, header, watermark, visit).run();
 }
 
 Result<SegmentHead> scan_head(File& file, const SegmentHeader& header) {

@@ -4,7 +4,6 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "base/file_system.h"
 #include "base/result.h"
@@ -16,7 +15,7 @@ namespace redraft::wal {
 struct ScannedRecord {
   std::uint64_t offset = 0;
   RecordHeader header;
-  InternalBody body;  // of the log's own records
+  InternalBody body;              // of the log's own records
   std::string header_bytes = {};  // of a caller's record
   SharedBytes payload = {};
   [[nodiscard]] std::uint64_t end() const { return offset + header.size(); }
@@ -28,18 +27,21 @@ struct ScannedRecord {
 
 // All that one segment file can tell by itself. Nothing is decided here about what belongs to the log.
 struct SegmentScan {
-  std::vector<ScannedRecord> records;  // header and payload verified; in the order of their offsets, perhaps with gaps
-  bool used = false;                   // some record header verified, so records were written here
-  Sequence watermark;                  // highest that a verified header or a caller's record vouches for as durable
+  bool used = false;   // some record header verified, so records were written here
+  Sequence watermark;  // highest that a verified header or a caller's record vouches for as durable
   // The last place at which the segment's salt stands as it would in a record, damaged or not; 0: nowhere.
   std::uint64_t last_trace = 0;
   // Where the last part ends that the disk could not read back; 0: it read everything. No torn write does that.
   std::uint64_t unreadable_end = 0;
 };
 
+// Gets each record whose header and payload verify, in the order of their offsets, perhaps with gaps.
+using ScanVisitor = std::function<void(const ScannedRecord&)>;
+
 // Reads the whole file; looks for records behind a damaged one at every aligned offset. `header.salt` may be 0 when the
 // segment's header is unreadable: then it is found from the records, the newest of which decides.
-[[nodiscard]] Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::Watermark& watermark);
+[[nodiscard]] Result<SegmentScan> scan_segment(File& file, SegmentHeader& header, const Log::Watermark& watermark,
+                                               const ScanVisitor& visit);
 
 // The records at the beginning of a segment. Each is unset if it is missing, corrupt or out of order.
 struct SegmentHead {

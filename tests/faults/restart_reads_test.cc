@@ -86,14 +86,15 @@ class RestartReads : public ::testing::Test {
   std::string first_vote_file_;
 };
 
-TEST_F(RestartReads, NoFileTwiceAndOnlyTheHeadsOfCoveredSegments) {
+TEST_F(RestartReads, OnlyTheNewestSegmentTwiceAndOnlyTheHeadsOfCoveredSegments) {
   ASSERT_TRUE(restart().ok());
   expect_intact(80);
   EXPECT_LE(files_.bytes_read(newest_snapshot()), files_.content(newest_snapshot()).size() + 64);
   for (const std::uint64_t index : {20, 40, 70}) EXPECT_LT(files_.bytes_read(segment_with(index)), 5000U) << index;
-  for (const std::uint64_t index : {80, 90, 100}) {
+  for (const std::uint64_t index : {80, 90}) {
     EXPECT_LT(files_.bytes_read(segment_with(index)), kSegmentBytes * 5 / 4) << index;
   }
+  EXPECT_LT(files_.bytes_read(segment_with(100)), kSegmentBytes * 9 / 4);
 }
 
 TEST_F(RestartReads, TheArchiveIsOfferedTheSkippedSegments) {

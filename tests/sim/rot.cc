@@ -26,12 +26,10 @@ std::optional<RottenSpot> spot_in_log(testing::FaultFileSystem& files, const std
     if (!file) continue;
     auto header = wal::read_segment_header(**file);
     if (!header || !*header) continue;
-    Result<wal::SegmentScan> scan = wal::scan_segment(**file, **header, {});
-    if (!scan) continue;
-    durable = std::max(durable, scan->watermark);
-    for (const wal::ScannedRecord& record : scan->records) {
+    Result<wal::SegmentScan> scan = wal::scan_segment(**file, **header, {}, [&](const wal::ScannedRecord& record) {
       records.push_back({path, record.offset, record.end(), record.header.sequence});
-    }
+    });
+    if (scan) durable = std::max(durable, scan->watermark);
   }
   std::erase_if(records, [durable](const Record& record) { return record.sequence > durable; });
   if (records.empty()) return std::nullopt;

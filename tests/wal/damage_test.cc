@@ -241,6 +241,27 @@ TEST(Corruption, AReadErrorThatPassesLosesNothing) {
   }
 }
 
+// Recovery reads the newest segment twice, and a sector may fail in between.
+TEST(Corruption, ASectorThatFailsDuringRecoveryIsNoTornTail) {
+  FaultFileSystem files;
+  {
+    const auto opened = open_log(files, 1, 16384);
+    for (int i = 0; i < 3; ++i) must(append_one(*opened.log, std::string(2000, 'x')));
+    must(opened.log->sync());
+  }
+  const std::uint64_t second = offset_of(files, 2);
+  for (int nth = 1; nth <= 8; ++nth) {
+    const auto copy = files.clone();
+    copy->on_operation = [&, reads = 0](Operation operation, const std::string&) mutable {
+      if (operation == Operation::kRead && ++reads == nth) copy->spoil(path_of(1), second + 1000, 512);
+    };
+    const auto opened = open_log(*copy, 1, 16384);
+    if (!opened.log) continue;  // the next start finds the damage
+    EXPECT_FALSE(opened.log->recovery().cut) << nth;
+    EXPECT_TRUE(opened.records.contains(3)) << nth;
+  }
+}
+
 // Row 8 at start: a sector that can not be read is damage at its place, with the records around it as good as ever.
 TEST(Corruption, ABadSectorCostsItsRecordsOnly) {
   const auto files = ten_records(true, 3000);
