@@ -192,7 +192,7 @@ class ClientLayer final : public GroupClients {
   // commands::Surroundings
   resp::Writer* waiting_client(const Caller& caller) override { return blocked_.serve(caller); }
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) override {
-    events_.notify(event, name, key, db);
+    if (events_.any_enabled()) events_.notify(event, name, key, db);
   }
   void count_expired_key() override { events_.count_expired_key(); }
   [[nodiscard]] bool wants_events() const override { return events_.any_enabled(); }

@@ -205,8 +205,10 @@ void Events::observe_keys() {
   group_.state().store()->observe_misses((event_bits_ & event_bit(commands::Event::kMissed)) != 0 ? this : nullptr);
 }
 
-void Events::notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) {
-  if (event_bits_ == 0 || (event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
+// Every write checks `any_enabled` first. Inlined there, this function would cost it a stack frame.
+[[gnu::noinline]] void Events::notify(commands::Event event, std::string_view name, std::string_view key,
+                                      std::uint32_t db) {
+  if ((event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
   recent_channels_.keyspace_event(now_.monotonic_us);
   if (pubsub_.any()) publish_key_event(pubsub_, name, key, db, event_bits_);
 }
