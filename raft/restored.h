@@ -2,9 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "raft/log.h"
 #include "raft/message.h"
@@ -58,7 +58,7 @@ struct Restored {
   LogIndex commit_index;   // highest known; at least the snapshot's index
   LogIndex applied_index;  // what the caller has applied or is going to without being told; <= commit_index
   SnapshotMetadata snapshot;
-  std::vector<Entry> entries;  // the log behind the snapshot
+  std::deque<Entry> entries;  // the log behind the snapshot
   // The entries up to here lack their payloads, except for configurations, and do not stay in memory. <= applied_index
   LogIndex on_disk_index;
   // True: the log on disk says nothing of the snapshot, or another thing, so it is started anew behind it (pitfall E1);

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <optional>
-#include <span>
 #include <utility>
 
 #include "server/replica/state/entry_payload.h"
@@ -16,7 +15,7 @@ namespace {
 bool is_inspected_at_startup(const raft::Entry& entry) {
   const std::string_view payload = entry.payload.view();
   return entry.type != raft::EntryType::kCommand || begins_with_command(payload, commands::CommandId::kSkip) ||
-         begins_with_command(payload, commands::CommandId::kSetSetting) || !user_changes(std::span(&entry, 1)).empty();
+         begins_with_command(payload, commands::CommandId::kSetSetting) || !user_changes(entry).empty();
 }
 
 // A command entry always has a header in its payload.

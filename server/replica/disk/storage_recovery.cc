@@ -1,6 +1,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/little_endian.h"
@@ -70,8 +71,10 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   if (cleaned) cleaned = retention_.note_snapshot(files_, snapshot_directory_, restored.snapshot.index);
   if (!cleaned) return cleaned.error();
   restored.commit_index = contents->commit_index;
-  for (raft::Entry& entry : contents->entries) restored.entries.push_back(std::move(entry));
-  recovered->user_changes = user_changes(restored.entries);
+  restored.entries = std::move(contents->entries);
+  for (const raft::Entry& entry : restored.entries) {
+    std::ranges::move(user_changes(entry), std::back_inserter(recovered->user_changes));
+  }
   if (diverged) restored.commit_index = {};
   // After a loss of unsynced writes, distrust the logged commit index: other nodes may have lost those entries too.
   if (mark_->repair() == Repair::kUnsynced) restored.commit_index = restored.snapshot.index;

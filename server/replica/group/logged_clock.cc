@@ -24,7 +24,7 @@ std::optional<std::int64_t> wall_offset_in(const Payload& payload) {
 
 }  // namespace
 
-std::int64_t LoggedClock::recover(const store::Store& store, const std::vector<raft::Entry>& entries) {
+std::int64_t LoggedClock::recover(const store::Store& store, const std::deque<raft::Entry>& entries) {
   newest_ms_ = store.clock_ms();
   std::int64_t offset_ms = store.wall_offset_ms();
   for (const raft::Entry& entry : entries) {

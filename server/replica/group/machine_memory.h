@@ -61,6 +61,9 @@ class MachineMemory {
   [[nodiscard]] std::uint64_t queue_bytes() const { return queue_bytes_; }
   // Returns how much memory one script may take, which is never 0.
   [[nodiscard]] std::uint64_t script_bytes() const;
+  // Returns how many entries a restart can replay. Each takes about 64 bytes, and together they get half of the
+  // reserve.
+  [[nodiscard]] std::uint64_t log_entries_max() const { return known() ? process_.reserve_bytes() / 128 : kUnlimited; }
   // Returns the reason for a refusal, with this node's figures.
   [[nodiscard]] std::string describe_shortage() const;
 

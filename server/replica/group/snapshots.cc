@@ -171,7 +171,8 @@ std::uint64_t Snapshots::interval_bytes() const {
 std::uint64_t Snapshots::interval_entries() const {
   const Values& values = settings_.values();
   if (values.snapshot_log_entries_is_set) return values.snapshot_log_entries;
-  return std::max(values.snapshot_log_entries, interval_bytes() / kBytesPerEntry);
+  const std::uint64_t grown = std::min(interval_bytes() / kBytesPerEntry, node_.machine_memory().log_entries_max());
+  return std::max(values.snapshot_log_entries, grown);
 }
 
 // Returns the fraction of the snapshot interval that was written since the last snapshot began.

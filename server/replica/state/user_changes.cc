@@ -87,21 +87,19 @@ void apply(std::span<const std::string> words, std::uint8_t level, commands::Acl
 
 }  // namespace
 
-std::vector<UserChange> user_changes(std::span<const raft::Entry> entries) {
+std::vector<UserChange> user_changes(const raft::Entry& entry) {
   std::vector<UserChange> changes;
+  if (entry.type == raft::EntryType::kConfiguration || entry.payload.empty()) return changes;
+  const Result<Payload> payload = read_payload(entry.payload.view());
+  if (!payload) return changes;
+  CommandReader reader(payload->commands);
   CommandHeader header;
   std::vector<std::string_view> arguments;
-  for (const raft::Entry& entry : entries) {
-    if (entry.type == raft::EntryType::kConfiguration) continue;
-    const Result<Payload> payload = read_payload(entry.payload.view());
-    if (!payload) continue;
-    CommandReader reader(payload->commands);
-    while (reader.next(header, arguments)) {
-      add_change(header, arguments, payload->header.feature_level, changes);
-      if (header.id == commands::CommandId::kCatalog) add_catalog(arguments, payload->header.feature_level, changes);
-      if (header.id == commands::CommandId::kTransaction)
-        add_queued_changes(arguments[2], payload->header.feature_level, changes);
-    }
+  while (reader.next(header, arguments)) {
+    add_change(header, arguments, payload->header.feature_level, changes);
+    if (header.id == commands::CommandId::kCatalog) add_catalog(arguments, payload->header.feature_level, changes);
+    if (header.id == commands::CommandId::kTransaction)
+      add_queued_changes(arguments[2], payload->header.feature_level, changes);
   }
   return changes;
 }

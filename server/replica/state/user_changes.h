@@ -28,9 +28,9 @@ struct UserChange {
   return requester == "0" ? std::uint8_t{commands::kNewestLevel} : entry_level;
 }
 
-// Extracts the changes from log entries, in order. A change that was split into fragments because of its size is
+// Extracts the changes from a log entry, in order. A change that was split into fragments because of its size is
 // missed.
-[[nodiscard]] std::vector<UserChange> user_changes(std::span<const raft::Entry> entries);
+[[nodiscard]] std::vector<UserChange> user_changes(const raft::Entry& entry);
 
 // Returns the users of `store` after these changes, with the ids that they will get. Does not modify the store.
 [[nodiscard]] commands::AclUsers users_after(const store::Store& store, std::span<const UserChange> changes);

@@ -4,13 +4,14 @@ import subprocess
 import unittest
 
 from cluster import ADMIN, SERVER, RedisServer, wait_for
-from memory.machines import (ELEMENT, MB, assert_alive, fill, fill_list, lacks_memory, machine, needs_small_process,
-                             peak, pipeline, small_cluster, transaction)
+from memory.machines import (ELEMENT, MB, fill, fill_list, lacks_memory, machine, needs_small_process, peak,
+                             pipeline, small_cluster, transaction)
 from sessions.failures import raft_info
 from shards.routing import Movable
 from shards.sharded import ask
 
 ZADDS = "for i = 1, 20000 do redis.call('zadd', KEYS[1], i, i) end"
+LONG_LOG = ("--snapshot-log-bytes", "4gb", "--log-segment-size", "128mb")
 
 
 def status_of(node):
@@ -19,6 +20,13 @@ def status_of(node):
 
 @needs_small_process
 class Data(unittest.TestCase):
+    def assert_restarts(self, node):
+        digest = ask(node, "DEBUG", "DIGEST")
+        node.kill()
+        node.start()
+        wait_for(lambda: ask(node, "DBSIZE"), "data", 60)  # DEBUG DIGEST does not wait for the end of the log
+        self.assertEqual(ask(node, "DEBUG", "DIGEST"), digest)
+
     def test_without_maxmemory_writes_are_refused_and_the_cluster_comes_back(self):
         with small_cluster() as (cluster, client):
             leader = cluster.wait_leader()
@@ -159,16 +167,28 @@ class Data(unittest.TestCase):
         }
         for kind, add in kinds.items():
             with self.subTest(kind), small_cluster(sizes=[640]) as (cluster, client):
-                node = cluster.nodes[0]
                 for number, size in enumerate([150] + [20] * 8):
                     self.assertEqual([reply for reply in pipeline(client, add(number, size)) if reply.is_error], [])
                 fill(client)
-                digest = client.ask("DEBUG", "DIGEST")
                 wait_for(lambda: client.ask("SAVE"), "snapshot", 60)
-                assert_alive([node])
-                node.kill()
-                node.start()
-                self.assertEqual(wait_for(lambda: ask(node, "DEBUG", "DIGEST"), "data", 60), digest)
+                self.assert_restarts(cluster.nodes[0])
+
+    def test_a_restart_does_not_hold_segments_of_the_log(self):
+        with small_cluster(*LONG_LOG, sizes=[256]) as (cluster, client):
+            keys = fill(client)
+            client.ask("SAVE")
+            for key in keys * 2:
+                pipeline(client, [("DEL", key), ("SET", key, ELEMENT)])
+            self.assert_restarts(cluster.nodes[0])
+
+    def test_a_restart_replays_a_million_entries(self):
+        with small_cluster(*LONG_LOG, sizes=[256]) as (cluster, client):
+            node, = cluster.nodes
+            fill(client)
+            client.ask("SAVE")
+            subprocess.run(["redis-benchmark", "-p", str(node.port), *"-c 1 -n 990000 DEL k".split()], check=True,
+                           capture_output=True)
+            self.assert_restarts(node)
 
     def test_there_is_room_to_copy_the_longest_element(self):
         long = b"e" * 150 * MB
