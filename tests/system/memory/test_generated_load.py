@@ -13,9 +13,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import BUILD, StandaloneProxy, fresh_seed, wait_for
-from memory.machines import (KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, skim_pipeline,
-                             transaction)
-from resp import Closed
+from memory.machines import KB, MB, assert_alive, fill, machine, needs_small_process, peak, pipeline, skim, transaction
+from resp import Closed, command
 from sessions.failures import raft_info
 from shards.sharded import Sharded, ask, call
 
@@ -59,26 +58,36 @@ def generated_commands(seed, node):
     return commands
 
 
-def run_client(rng, proxy, generated, requests):
-    """Each transaction pops a ticket. Returns how many of them surely have, and how many perhaps have."""
+def plan_client(rng, generated, requests):
+    """Returns a protocol version and encoded batches. Encoding large requests blocks all threads for seconds, so it is
+    done before any client connects: a node may close a client that does not read."""
     def choose():
         if rng.random() < 0.6:
             return rng.choice(LARGEST)
         words = rng.choice(generated)
         size = rng.choices([0, MACHINE_MB * 4 * KB, MACHINE_MB * 60 * KB, MACHINE_MB * 120 * KB], [30, 15, 2, 1])[0]
         return (*words[:-1], b"a" * size) if size and len(words) > 2 else words
+    protocol, batches = rng.choice([2, 3]), []
+    for _ in range(requests):
+        queued = [("LPOP", "tickets"), *[rng.choice(LARGEST)] * rng.choice([1, 1, 1, 3, 30])]
+        batch = [choose()] if rng.random() < 0.6 else transaction(*rng.sample(queued, len(queued)))
+        batches.append((b"".join(command(*words) for words in batch), len(batch)))
+    return protocol, batches
+
+
+def run_client(proxy, protocol, batches):
+    """Each transaction pops a ticket. Returns how many of them surely have, and how many perhaps have."""
     popped = doubtful = 0
-    with proxy.connect(timeout=TIMEOUT, protocol=rng.choice([2, 3])) as client:
-        for _ in range(requests):
-            queued = [("LPOP", "tickets"), *[rng.choice(LARGEST)] * rng.choice([1, 1, 1, 3, 30])]
-            batch = [choose()] if rng.random() < 0.6 else transaction(*rng.sample(queued, len(queued)))
+    with proxy.connect(timeout=TIMEOUT, protocol=protocol) as client:
+        for encoded, count in batches:
             try:
-                reply = skim_pipeline(client, batch)
+                client.send_raw(encoded)
+                reply = [skim(client) for _ in range(count)][-1]
             except Closed:
                 if MACHINE_MB <= 256:
                     raise
                 return popped, doubtful + 1  # a crash cuts a reply above 64 MiB (docs/reference/clients.md)
-            if len(batch) == 1:
+            if count == 1:
                 continue
             assert not any(error.startswith(b"OOM ") for error in reply.nested_errors), "a transaction has run in part"
             popped += not reply.error
@@ -133,9 +142,9 @@ class GeneratedLoad(unittest.TestCase):
             self.refill(client, rng)
             generated = generated_commands(seed, cluster.nodes[0])
             clients = rng.choice([1, 5, 20, 50, 200])
+            plans = [plan_client(random.Random(rng.random()), generated, max(1, 40 // clients)) for _ in range(clients)]
             with ThreadPoolExecutor(clients) as pool:
-                runs = [pool.submit(run_client, random.Random(rng.random()), proxy, generated, max(1, 40 // clients))
-                        for _ in range(clients)]
+                runs = [pool.submit(run_client, proxy, *plan) for plan in plans]
                 wait_for(lambda: client.ask("LLEN", "tickets") < 1000 or runs[0].done(), "progress", TIMEOUT)
                 disturb(rng, cluster)
                 popped, doubtful = map(sum, zip(*(run.result() for run in runs)))
