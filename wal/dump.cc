@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "wal/codec.h"
 #include "wal/log.h"

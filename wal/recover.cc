@@ -242,6 +242,7 @@ class Recoverer {
   }
 
   Status take_records(Candidate& candidate, Segment& segment, bool is_last) {
+    // The newest segment's watermark tells a torn tail from corruption, so it must be known before the first record.
     if (is_last && !candidate.is_scanned) {
       if (Status scanned = scan(candidate, [](const ScannedRecord&) {}); !scanned) return scanned;
     }
@@ -253,7 +254,7 @@ class Recoverer {
       if (record.offset < limit && !out_.recovery.cut) take_record(record, candidate, segment, is_last);
     });
     if (!scanned) return scanned;
-    // Records that only the second scan could not read may have been taken for a torn tail.
+    // If a sector failed between the two scans, its records may have been mistaken for a torn tail.
     if (is_last && candidate.scan.unreadable_end > first_scan.unreadable_end) {
       return Error{ErrorCode::kIo, candidate.path + ": a part of the file became unreadable during recovery"};
     }
@@ -263,13 +264,13 @@ class Recoverer {
   }
 
   void take_record(const ScannedRecord& record, const Candidate& candidate, Segment& segment, bool is_last) {
-    if (record.header.sequence < expected_) return;  // cannot be written by us; a hole for what follows
+    if (record.header.sequence < expected_) return;  // out of order, so the next record sees a gap
     const std::uint64_t cursor = segment.end();
     const bool in_place = record.offset == cursor;
     const bool in_order =
         record.header.sequence == expected_ && (!chain_known_ || record.header.previous_crc == chain_crc_);
     if (!in_place || !in_order) {
-      // A whole segment start that does not continue the segment before: that one lost its end (row 11).
+      // If an intact first record does not follow the previous segment, that segment has lost its end (row 11).
       const bool before = in_place && cursor == kRecordsBegin;
       const bool torn = watermark_found_ < expected_ && candidate.scan.unreadable_end <= cursor;
       const bool may_cut = is_last && (torn || planted::is(planted::Bug::kCutIgnoresSyncedTo));

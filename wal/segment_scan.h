@@ -27,15 +27,15 @@ struct ScannedRecord {
 
 // All that one segment file can tell by itself. Nothing is decided here about what belongs to the log.
 struct SegmentScan {
-  bool used = false;   // some record header verified, so records were written here
-  Sequence watermark;  // highest that a verified header or a caller's record vouches for as durable
+  bool used = false;   // the segment contains at least one valid record header
+  Sequence watermark;  // the highest sequence number that a valid record reports as synced
   // The last place at which the segment's salt stands as it would in a record, damaged or not; 0: nowhere.
   std::uint64_t last_trace = 0;
   // Where the last part ends that the disk could not read back; 0: it read everything. No torn write does that.
   std::uint64_t unreadable_end = 0;
 };
 
-// Gets each record whose header and payload verify, in the order of their offsets, perhaps with gaps.
+// Called for each record with valid checksums, in file order. Corrupt records are skipped.
 using ScanVisitor = std::function<void(const ScannedRecord&)>;
 
 // Reads the whole file; looks for records behind a damaged one at every aligned offset. `header.salt` may be 0 when the

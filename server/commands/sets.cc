@@ -96,10 +96,10 @@ void smove(Context& context) {
 
 namespace {
 
-// Announces the reply. The members of a large set may be far from their average size, so they are chosen here. Their
-// ranks are returned in descending order, in which no removal changes a later one.
+// Declares the memory that the reply needs. For a large set the average member size is too inexact, so this chooses the
+// members and returns their ranks in descending order, in which removals do not shift them. Otherwise it returns none.
 std::vector<std::uint64_t> need_members(Context& context, const store::Set& set, std::uint64_t count) {
-  constexpr std::uint64_t kLargeSetBytes = std::uint64_t{8} << 20;  // it decides the draws, so it must not change
+  constexpr std::uint64_t kLargeSetBytes = std::uint64_t{8} << 20;  // a change would make a replay pop other members
   std::vector<std::uint64_t> ranks;
   if (count >= set.size() || content_bytes_max(set) < kLargeSetBytes || !context.has(Feature::kMachineBudget)) {
     context.need(std::min<std::uint64_t>(count, set.size()) *

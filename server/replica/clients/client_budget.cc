@@ -224,8 +224,8 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
   return waited_us > (is_hopeless ? kShortPatience_us : kLongPatience_us) ? Turn::kLastTry : Turn::kNone;
 }
 
-// The first waiter may need memory that the requests of later ones hold. Those go first if they can finish with little
-// more, and they are refused first. Returns the end if nobody has a turn.
+// Returns the waiter to resume, or the end if there is none. The first waiter may need memory that later waiters hold
+// in partial requests. Such a waiter runs first if it needs little more memory, and is also the first to be refused.
 std::deque<ClientBudget::Waiter>::iterator ClientBudget::next_waiter() {
   const auto first = waiting_.begin();
   const Turn turn = sessions_.find(first->session) == nullptr ? Turn::kGiven : turn_of(*first);
