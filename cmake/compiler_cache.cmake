@@ -1,6 +1,15 @@
 # Compiles through ccache, so that all clones on a machine share their object files. The build also works if ccache is
 # missing or cannot write its cache.
 option(REDRAFT_CCACHE "compile through ccache, with g++" OFF)
+
+# Makes ccache compare the target's source files instead of the preprocessor's output. A precompiled header needs that,
+# because g++ implements #pragma once with the checksums of its files, which also cover comments and spaces.
+function(cached_by_source_text target)
+  if(REDRAFT_CCACHE)
+    set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1 ${CMAKE_CXX_COMPILER_LAUNCHER})
+  endif()
+endfunction()
+
 if(NOT REDRAFT_CCACHE)
   return()
 endif()

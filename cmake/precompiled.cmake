@@ -11,10 +11,7 @@ function(precompiled name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/${name}.cc)
   target_link_libraries(${name} PRIVATE warnings)
   target_precompile_headers(${name} PRIVATE ${arg_HEADERS})
-  if(REDRAFT_CCACHE)
-    # ccache compares the preprocessor's output, which must therefore include the macro definitions.
-    target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-dD>)
-  endif()
+  cached_by_source_text(${name})
   foreach(target ${arg_FOR})
     if(TARGET ${target})  # some exist only with BUILD_TESTING
       target_precompile_headers(${target} REUSE_FROM ${name})
