@@ -46,3 +46,8 @@ class Build(unittest.TestCase):
                                ("struct Point {};\n#define SIZE 2", "static_assert(SIZE == 2);")):
             done = self.build_clone(header, source)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_a_failed_build_shows_the_errors_of_the_compiler(self):
+        done = self.build_clone("", "#error the cause")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("#error the cause", done.stdout)
