@@ -36,7 +36,8 @@ class OutageAdvice(WithTools):
 
         def on_page():
             status = json.loads(get(home, "/status.json")[1])
-            return next((f"{one['what']} {one['advice']}" for one in status["problems"] if "%" in one["what"]), None)
+            outages = (one for one in status["problems"] if "% of the keys" in one["what"])
+            return next((f"{one['what']} {one['advice']}" for one in outages), None)
         status = self.admin(home, "status", status=2)
         for text in status, wait_for(on_page, "problem on the page", 60):
             for part in "25 % of the keys are unavailable", *map(address, lost), "redraft-admin shard restore 2":
