@@ -116,6 +116,16 @@ class Jobs(unittest.TestCase):
         self.cluster.wait_agreed()
         self.assertEqual(self.slot_counts(node), [16363, 1, 20])
 
+    def test_equal_setslots_share_one_job(self):
+        """A node also repeats its own request, if a busy leader takes long to log the job."""
+        leader = self.cluster.leader(self.shards[0])
+        clients = [self.enterContext(leader.connect()) for _ in range(8)]
+        for slot in range(5):
+            for client in clients:
+                client.send("CLUSTER", "SETSLOT", slot, "NODE", self.names[1])
+            self.assertEqual([client.read().value for client in clients], [b"OK"] * len(clients))
+        self.assertEqual(len(jobs_of(leader)), 5)
+
 
 class OneShard(unittest.TestCase):
     def test_there_is_nothing_to_move(self):

@@ -15,6 +15,12 @@ const store::MoveJob* job_that_moves(const store::ShardState& shard, std::uint32
   return job == shard.jobs.end() ? nullptr : &*job;
 }
 
+// Returns true if the slot is on its way to the target, or has left. An equal request may have been logged first.
+bool has_begun(const store::ShardState& shard, const SlotPlacement& placement) {
+  const store::MoveJob* const job = job_that_moves(shard, placement.slot);
+  return job != nullptr ? job->target == placement.target : !shard.slots.serves(placement.slot);
+}
+
 }  // namespace
 
 JobService::JobService(ShardCalls& calls) : calls_(calls) {
@@ -59,6 +65,7 @@ void JobService::place(const SlotPlacement& request, const Finish& finish) {
     JobChange start{.moves = {{.target = placement.target}}};
     start.moves.front().slots.add(placement.slot);
     return change({start}, [this, placement, finish](const CallReply& reply) mutable {
+      if (reply.is_failed() && has_begun(calls_.shard(), placement)) return place(placement, finish);
       if (!reply.is_done()) return finish(reply);
       placement.job = store::Decoder(reply.text).number();
       place(placement, finish);
