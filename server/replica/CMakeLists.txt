@@ -22,7 +22,7 @@ add_library(state
   state/acl_file.cc state/audit_range.cc state/config_plan.cc state/config_record.cc state/entry_payload.cc
   state/fragments.cc state/logged_command.cc state/lookahead.cc state/once.cc state/own_users.cc state/password_hash.cc
   state/search_changes.cc state/session_requests.cc state/skipped_commands.cc state/state_machine.cc
-  state/transactions.cc state/user_changes.cc
+  state/reply_estimate.cc state/transactions.cc state/user_changes.cc
   state/shards/borrowed_keys.cc state/shards/catalog.cc state/shards/copy_marks.cc state/shards/map_changes.cc
   state/shards/map_records.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc state/shards/part_runner.cc
   state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc

@@ -16,5 +16,5 @@ add_library(clients
   search/search_cursors.cc search/search_dispatch.cc search/searches.cc
   writes/applied_replies.cc writes/forwarded_changes.cc writes/idempotency.cc writes/lost_writes.cc
   writes/memory_admission.cc writes/migrations.cc writes/min_replicas.cc writes/proposer.cc writes/request_encoding.cc
-  writes/reply_estimate.cc writes/transactions.cc writes/watched_keys.cc writes/writes.cc)
+  writes/transactions.cc writes/watched_keys.cc writes/writes.cc)
 target_link_libraries(clients PUBLIC group shards subscribers local PRIVATE fmt::fmt)

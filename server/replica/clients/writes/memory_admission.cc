@@ -4,8 +4,8 @@
 
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/scripts.h"
-#include "server/replica/clients/writes/reply_estimate.h"
 #include "server/replica/clients/writes/request_encoding.h"
+#include "server/replica/state/reply_estimate.h"
 
 namespace redraft::replica {
 

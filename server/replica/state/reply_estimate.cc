@@ -1,4 +1,4 @@
-#include "server/replica/clients/writes/reply_estimate.h"
+#include "server/replica/state/reply_estimate.h"
 
 #include <algorithm>
 #include <vector>
