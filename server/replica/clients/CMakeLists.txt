@@ -7,10 +7,10 @@ add_library(clients
   blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
   cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
   cross_shard/cache_invalidation.cc cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc
-  cross_shard/cross_shard_queries.cc cross_shard/cross_shard_waits.cc cross_shard/info_totals.cc
+  cross_shard/cross_shard_queries.cc cross_shard/cross_shard_reads.cc cross_shard/cross_shard_waits.cc
   cross_shard/key_router.cc cross_shard/member_filter.cc cross_shard/mixed_planner.cc cross_shard/proxy_limits.cc
   cross_shard/request_conditions.cc cross_shard/script_shares.cc cross_shard/shard_gate.cc cross_shard/split_plan.cc
-  cross_shard/withheld_replies.cc
+  cross_shard/info_totals.cc cross_shard/withheld_replies.cc
   proxy/cluster_view.cc proxy/proxied_clients.cc proxy/proxy_proofs.cc proxy/proxy_sessions.cc
   reads/prefetching.cc reads/reads.cc reads/reply_order.cc reads/snapshot_barrier.cc
   search/search_cursors.cc search/search_dispatch.cc search/searches.cc
