@@ -76,9 +76,11 @@ void free_empty_buffers(Session& session) {
   }
 }
 
-// A cross-shard request is not counted until the other shards have answered.
+// A cross-shard request is not counted until the other shards have granted its locks, and their replies come after its
+// commit.
 bool is_in_flight(const Session& session, std::uint64_t request) {
   if (session.command_number < request) return session.held(Hold::kShards) || !session.held();
+  if (session.command_number == request && session.held(Hold::kShards)) return true;
   return !session.pending.empty() && session.pending.front().number <= request && !session.waits();
 }
 
@@ -87,6 +89,7 @@ bool is_in_flight(const Session& session, std::uint64_t request) {
 ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand& running, Closer& closer)
     : host_(services.host),
       group_(services.group),
+      shard_links_(services.peers.shard_links()),
       machine_(services.group.machine_memory()),
       statistics_(services.statistics),
       now_(services.now),
@@ -306,9 +309,11 @@ void ClientBudget::tick(bool writes_wait, bool writes_advance) {
   evict_stalled(stalled);
   const std::size_t unsent = host_.unsent_to_clients();
   if (unsent + kPromptBytes < std::exchange(unsent_at_tick_, unsent)) progress_us_ = now_.monotonic_us;
-  // The size of some memory is not known: half-written replies, large requests, and the copies of snapshots.
+  // The size of some memory is not known: half-written replies, large requests, large messages to other shards, and the
+  // copies of snapshots.
   const StateMachine& state = group_.state();
-  if (unsent > kPayloadMax || !waiting_.empty() || state.fragments().bytes() != 0 || group_.snapshots().busy()) return;
+  if (unsent > kPayloadMax || !waiting_.empty() || state.fragments().bytes() != 0) return;
+  if (shard_links_.has_queued() || group_.snapshots().busy()) return;
   machine_.measure_overhead(held + reserved_ + group_.unapplied_bytes() + state.store()->session_table().reply_bytes());
 }
 

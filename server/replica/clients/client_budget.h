@@ -88,6 +88,7 @@ class ClientBudget {
 
   Host& host_;
   Group& group_;
+  const ShardLinks& shard_links_;
   MachineMemory& machine_;
   Statistics& statistics_;
   const Time& now_;

@@ -4,10 +4,11 @@ import itertools
 import random
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import RedisServer, StandaloneProxy, wait_for
-from memory.machines import (MB, assert_alive, fill_list, lacks_memory, machine, needs_small_process, pipeline,
-                             small_cluster, transaction)
+from memory.machines import (MB, all_at_once, assert_alive, fill_list, lacks_memory, machine, needs_small_process,
+                             pipeline, small_cluster, transaction)
 from shards.routing import Movable
 from shards.sharded import ask
 from tls.certificates import Authority, SecureCluster, SecureConnection
@@ -115,6 +116,35 @@ class TwoShards(unittest.TestCase):
                 self.assertEqual(self.digests(), before)
         replies = run(self.client, *self.counters, ("RENAME", here, new), *[("LINDEX", new, 0)] * 200).plain()
         self.assertEqual((replies[:2], len(replies[-1])), ([1, 1], 10_000))
+
+    def new_values(self, count, megabytes):
+        values = [self.cluster.new_key(1) for _ in range(count)]
+        for key in values:
+            ask(self.cluster.nodes[1], "SETRANGE", key, megabytes * MB, "x")
+        return values
+
+    def test_many_replies_of_the_other_shard_wait_for_memory(self):
+        self.new_list(0, 100)
+        value, = self.new_values(1, 8)
+        with StandaloneProxy(self.cluster.nodes) as proxy:
+            replies = all_at_once(proxy.port, 100, transaction(self.counters[0], ("GET", value)))
+        # On a busy machine such replies take longer than a shard waits for another.
+        errors = [reply.split()[0] for reply in replies if isinstance(reply, bytes)]
+        self.assertLessEqual(set(errors), {b"TRYAGAIN", b"CLUSTERDOWN"})
+        answered = len(replies) - len(errors)
+        self.assertGreater(answered, 0)
+        self.assertEqual(int(self.client.ask("GET", self.counters[0][1])), answered)
+        self.assertNotIn("Evicting client", self.cluster.nodes[0].log.read_text())
+
+    def test_the_shard_of_many_fetched_values_stays_up(self):
+        script = "redis.call('incr', KEYS[1]) return #redis.call('get', KEYS[2])"
+        requests = [("EVAL", script, 2, self.cluster.new_key(0), value) for value in self.new_values(14, 7) * 3]
+        with ThreadPoolExecutor(len(requests)) as pool:
+            replies = list(pool.map(lambda words: all_at_once(self.cluster.nodes[0].port, 1, [words])[0], requests))
+        # The values that wait for the link do not count as data, so no script is refused for lack of memory.
+        errors = {reply.split()[0] for reply in replies if isinstance(reply, bytes)}
+        self.assertLessEqual(errors, {b"TRYAGAIN", b"CLUSTERDOWN"})
+        self.assertIn(len(b":%d\r\n" % (7 * MB + 1)), replies)
 
     def test_a_command_for_all_shards(self):
         lists = [self.new_list(shard, 1) for shard in (0, 1)]

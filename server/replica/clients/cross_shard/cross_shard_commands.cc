@@ -38,6 +38,17 @@ constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agre
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
 
+// Returns true while large replies of other shards are on their way into the log. The request waits for that, so that
+// its reservation covers their copies.
+bool logs_large_replies(const store::ShardState& shards, const AttemptId& id, const Attempts::Attempt& attempt) {
+  const auto is_large = [&id](const auto& part) {
+    return part.first != id.shard && part.second.replies && part.second.replies->size() > kPayloadMax;
+  };
+  const auto decision = shards.decisions.find(id);
+  return decision != shards.decisions.end() && !decision->second.unjoined_reply.empty() &&
+         std::ranges::any_of(attempt.parts, is_large);
+}
+
 }  // namespace
 
 CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
@@ -154,6 +165,12 @@ bool CrossShardCommands::advance_locked(Session& session, Request& request, Argu
   if (request.plan.split && RequestConditions::rejects_scripts(request.plan, attempt)) {
     request.findings.gathers_scripts = true;
     return retry(session, request, 0, kShardDownError);
+  }
+  std::uint64_t reply_bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) reply_bytes += part.answer->max_bytes;
+  if (!writes_.memory().admit_replies_of_shards(session, *request.command, reply_bytes)) {
+    end(session);  // it waits without its locks, and then begins again
+    return false;
   }
   return request.blocks ? commit_blocking(session, request, arguments, keys) : commit(session, request, arguments);
 }
@@ -399,7 +416,9 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (was_applied && attempt.state == Attempts::State::kCommitted && request.plan.awaited_replies() != nullptr &&
       request.command->split != commands::Split::kByPair) {
     const auto has_replies = [](const auto& part) { return part.second.replies.has_value(); };
-    if (!std::ranges::all_of(attempt.parts, has_replies) && now_.monotonic_us < request.wake_us) return false;
+    const bool waits =
+        !std::ranges::all_of(attempt.parts, has_replies) || logs_large_replies(state_.store()->shards(), id, attempt);
+    if (waits && now_.monotonic_us < request.wake_us) return false;
     join_replies(session, request);
     invalidate_split_reads(events_, session, request.tracked_commands, request.caching,
                            request.plan.shares.at(id.shard).keys);

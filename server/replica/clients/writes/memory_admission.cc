@@ -156,9 +156,21 @@ Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Comm
     return Group::Admission::kRefuse;
   }
   if (command.is(commands::kBlocking)) return Group::Admission::kPropose;  // it would keep its reservation
-  const bool fetches = command.is(commands::kReadonly) && command.range.first != 0;
+  const bool fetches = command.id == CommandId::kExec ? !session.transaction.writes
+                                                      : command.is(commands::kReadonly) && command.range.first != 0;
   return admit_and_reserve(budget_, refusals_, session, command, bytes,
                            estimate(session, command, arguments) + (fetches ? kFetchedBytes : 0));
+}
+
+// The transaction's estimate is raised, so that its next attempt reserves the memory before it takes any lock.
+bool MemoryAdmission::admit_replies_of_shards(Session& session, const Command& command, std::uint64_t bytes) {
+  constexpr std::uint64_t kCopiesOfReply = 3;  // in the message, the attempt and the client's output
+  constexpr std::uint64_t kCopiesInLog = 4;    // a proxy's session stores the reply through a log entry
+  bytes *= kCopiesOfReply + (session.proxy.session != nullptr ? kCopiesInLog : 0);
+  if (command.id != CommandId::kExec || bytes <= session.transaction.reply_bytes) return true;
+  session.transaction.reply_bytes += bytes;
+  session.budget.turn = BudgetUse::Turn::kNone;  // a last try would refuse it, but it can wait
+  return admit_and_reserve(budget_, refusals_, session, command, 0, bytes) == Group::Admission::kPropose;
 }
 
 }  // namespace redraft::replica

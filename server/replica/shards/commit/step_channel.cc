@@ -28,6 +28,16 @@ struct StepMessage {
   }
 };
 
+bool lacks_memory_for_values(const ShardStep& step, MachineMemory& machine) {
+  constexpr std::size_t kSmallValues = std::size_t{64} << 10;
+  constexpr std::uint64_t kCopiesOfValues = 4;  // on their way to the link
+  const bool has_values = step.type == ShardStep::Type::kGrant || step.type == ShardStep::Type::kValues;
+  if (!has_values || step.data.size() <= kSmallValues || !machine.known()) return false;
+  const std::uint64_t bytes = kCopiesOfValues * step.data.size();
+  machine.note_growth(step.data.size());
+  return bytes > machine.free_budget();
+}
+
 }  // namespace
 
 std::uint64_t StepChannel::serving_term() const {
@@ -60,6 +70,7 @@ void StepChannel::send(ShardId to, const ShardStep& step) {
   ensure(step.type < ShardStep::Type::kHandOver || step.type > ShardStep::Type::kDone,
          "a coordinator's own entries are no messages");
   if (!group_.leading() && step.type != ShardStep::Type::kAbort) return;
+  if (lacks_memory_for_values(step, group_.machine_memory())) return;  // the coordinator repeats its request
   // The receiver must not mix the clock of a former leader with that of the present one.
   const std::uint64_t term = group_.leading() ? group_.raft()->term().value : 0;
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
