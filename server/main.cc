@@ -7,14 +7,12 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/file_system.h"
 #include "server/http/http_port.h"
-#include "server/net/allocator.h"
 #include "server/net/apply_record_file.h"
 #include "server/net/archive_thread.h"
 #include "server/net/crash_report.h"
@@ -22,12 +20,12 @@
 #include "server/net/entropy.h"
 #include "server/net/exit_status.h"
 #include "server/net/listen_address.h"
-#include "server/net/log.h"
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
+#include "server/net/startup.h"
 #include "server/proxy/proxy_port.h"
 #include "server/proxy/standalone/standalone.h"
 #include "server/redis_link/replication_thread.h"
@@ -97,27 +95,10 @@ void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Se
 Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& settings) {
   const redraft::replica::Values& values = settings.values();
   const Status made = files.make_directories(values.dir);
-  redraft::net::set_log_form(
-      redraft::net::log_form(*settings.find("log-format"), *settings.find("log-timestamp-format")));
-  const Status log = redraft::net::start_log(values.log_file, values.log_level);
+  const Status log = redraft::net::start_log(settings);
   if (log.ok()) return log;
   if (!made.ok()) return redraft::replica::explain_write_access(made.error(), values.dir);
   return redraft::replica::explain_write_access(log.error(), values.log_file.substr(0, values.log_file.rfind('/')));
-}
-
-// At boot, a service may start before its address is configured. Unlike other errors of the configuration, that one is
-// worth a restart.
-Status check_addresses(const redraft::replica::Settings& settings) {
-  const auto is_open = [&](std::string_view port) { return *settings.find(port) != "0"; };
-  const bool uses_bind = std::ranges::any_of(std::array{"port", "tls-port", "proxy-port", "tls-proxy-port"}, is_open);
-  std::istringstream words((uses_bind ? *settings.find("bind") : "") + " " +
-                           (is_open("http-port") ? *settings.find("http-bind") : ""));
-  for (std::string word; words >> word;) {
-    if (!redraft::net::lacks_address(word)) continue;
-    return Error{redraft::ErrorCode::kNotFound,
-                 fmt::format("Cannot listen on {}: this machine does not have that address, or not yet", word)};
-  }
-  return redraft::Done{};
 }
 
 // Opens the HTTP port. Returns a null pointer if http-port is 0.
@@ -197,18 +178,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (const auto names = redraft::replica::CommandNames::of(settings.values().renamed_commands); !names.ok()) {
     return refuse(names.error(), ExitStatus::kConfiguration);
   }
-  if (*settings.find("supervised") == "systemd") {
-    if (const Status present = check_addresses(settings); !present.ok()) {
-      return refuse(present.error(), ExitStatus::kAddressMissing);
-    }
-  }
-  const bool supervised = redraft::net::is_supervised(*settings.find("supervised"));
-  if (settings.values().daemonize && !supervised) {
-    if (const Status detached = redraft::net::daemonize(); !detached.ok()) {
-      return refuse(detached.error(), ExitStatus::kConfiguration);
-    }
-  }
-  redraft::net::free_memory_in_background();
+  if (const auto status = redraft::net::begin_process(settings)) return static_cast<int>(*status);
   say::notice("redraft {} (commit {}, compatible with Redis {}), pid {}, is starting",
               redraft::replica::kRedraftVersion, redraft::replica::kRedraftCommit, *settings.find("redis-version"),
               getpid());
@@ -244,7 +214,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
                   redraft::net::status_of_start(storage.error()));
   }
   redraft::net::ApplyRecordFile apply_record(settings.values().dir);
-  const redraft::net::CrashReporter crash_reporter(settings.values().log_file, apply_record);
+  const redraft::net::CrashReporter crash_reporter(settings.values().log_file, &apply_record);
   apply_record.begin_process((*storage)->identity().incarnation, (*storage)->identity().boot);
   tell_of_foreign_data(*files, settings, (*storage)->identity().boot == 1);
 

@@ -16,5 +16,5 @@ target_link_libraries(net_transport PUBLIC warnings basics resp multiplex net_tl
 
 # The replica's host.
 add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc ports.cc replica_of.cc disk_threads.cc
-  tls/certificates.cc tls/directives.cc clients/busy_clients.cc clients/tls_handshakes.cc)
+  startup.cc tls/certificates.cc tls/directives.cc clients/busy_clients.cc clients/tls_handshakes.cc)
 target_link_libraries(net PUBLIC net_transport replica)

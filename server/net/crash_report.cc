@@ -69,14 +69,7 @@ void write_line(int fd, std::initializer_list<Word> words) {
   [[maybe_unused]] const ssize_t written = write(fd, line.data(), size);
 }
 
-void write_report(std::string_view signal_name) {
-  const int file =
-      report_path.empty() ? STDOUT_FILENO : open(report_path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
-  const int fd = file < 0 ? STDERR_FILENO : file;
-  write_line(fd, {"=== REDRAFT BUG REPORT START ==="});
-  write_line(fd, {"redraft ", replica::kRedraftVersion, ", commit ", replica::kRedraftCommit, ", pid ",
-                  static_cast<std::uint64_t>(getpid()), ", crashed by ", signal_name});
-  if (!last_failure().empty()) write_line(fd, {"Reason: ", last_failure()});
+void write_running_work(int fd) {
   if (const auto command = reported_record->record().running()) {
     write_line(fd, {"Applying the command '", replica::logged_name(command->id), "' at log index ",
                     command->place.index, ", position ", command->place.position});
@@ -86,6 +79,17 @@ void write_report(std::string_view signal_name) {
   if (reported_record->record().indexing().running()) write_line(fd, {"Updating a search index"});
   const commands::CommandId read = reported_record->record().reads().running.read.command;
   if (read != commands::CommandId::kNone) write_line(fd, {"Running the read '", replica::logged_name(read), "'"});
+}
+
+void write_report(std::string_view signal_name) {
+  const int file =
+      report_path.empty() ? STDOUT_FILENO : open(report_path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+  const int fd = file < 0 ? STDERR_FILENO : file;
+  write_line(fd, {"=== REDRAFT BUG REPORT START ==="});
+  write_line(fd, {"redraft ", replica::kRedraftVersion, ", commit ", replica::kRedraftCommit, ", pid ",
+                  static_cast<std::uint64_t>(getpid()), ", crashed by ", signal_name});
+  if (!last_failure().empty()) write_line(fd, {"Reason: ", last_failure()});
+  if (reported_record != nullptr) write_running_work(fd);
   write_line(fd, {"Stack trace:"});
   std::array<void*, 64> frames{};
   backtrace_symbols_fd(frames.data(), backtrace(frames.data(), static_cast<int>(frames.size())), fd);
@@ -102,13 +106,14 @@ void blame_running_read() {
 
 void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
   const bool is_fault = info->si_code > 0;  // raised by an instruction, not sent by a process
-  if (number == SIGBUS && is_fault && reported_record->detach_after_fault(info->si_addr)) return;
+  const bool is_node = reported_record != nullptr;
+  if (number == SIGBUS && is_fault && is_node && reported_record->detach_after_fault(info->si_addr)) return;
   const FatalSignal& fatal = *std::ranges::find(fatal_signals, number, &FatalSignal::number);
   constexpr unsigned kReportTimeout_s = 10;
   alarm(kReportTimeout_s);  // SIGALRM ends a process whose report hangs
   if (!reporting.test_and_set()) {
     // A signal from another process, such as a watchdog, says no more about the running read than SIGKILL does.
-    if (is_fault || info->si_pid == getpid()) {
+    if (is_node && (is_fault || info->si_pid == getpid())) {
       if (!OnOutOfMemory::is_aborting()) reported_record->record().note_fault();
       blame_running_read();
     }
@@ -134,10 +139,10 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
 
 }  // namespace
 
-CrashReporter::CrashReporter(const std::string& log_file, const ApplyRecordFile& apply_record) {
+CrashReporter::CrashReporter(const std::string& log_file, const ApplyRecordFile* apply_record) {
   ensure(reported_record == nullptr, "a process has one crash reporter");
   report_path = log_file;
-  reported_record = &apply_record;
+  reported_record = apply_record;
   // The first call of backtrace loads a library, which a signal handler must not do.
   void* frame = nullptr;
   backtrace(&frame, 1);

@@ -12,8 +12,8 @@ namespace redraft::net {
 // process has at most one CrashReporter.
 class CrashReporter {
  public:
-  // An empty `log_file` means standard output. `apply_record` must outlive this object.
-  CrashReporter(const std::string& log_file, const ApplyRecordFile& apply_record);
+  // An empty `log_file` means standard output. `apply_record` must outlive this object. A proxy has none.
+  CrashReporter(const std::string& log_file, const ApplyRecordFile* apply_record);
   ~CrashReporter();
   CrashReporter(const CrashReporter&) = delete;
   CrashReporter& operator=(const CrashReporter&) = delete;

@@ -16,6 +16,8 @@
 namespace redraft::net {
 namespace {
 
+std::uint64_t configured_memory_max = UINT64_MAX;
+
 std::string executable_path() {
   std::array<char, 4096> path{};
   const ssize_t size = readlink("/proc/self/exe", path.data(), path.size());
@@ -58,6 +60,10 @@ std::uint64_t to_microseconds(const timeval& time) {
 
 }  // namespace
 
+void limit_usable_memory(std::uint64_t bytes) {
+  configured_memory_max = bytes;
+}
+
 replica::local::ProcessView read_process_view() {
   replica::local::ProcessView view;
   view.process_id = static_cast<std::uint64_t>(getpid());
@@ -70,7 +76,8 @@ replica::local::ProcessView read_process_view() {
   view.allocator_allocated_bytes = allocated_bytes();
   struct sysinfo system {};
   if (sysinfo(&system) == 0) view.system_memory_bytes = std::uint64_t{system.totalram} * system.mem_unit;
-  view.usable_memory_bytes = std::min(view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX));
+  view.usable_memory_bytes =
+      std::min({view.system_memory_bytes, read_cgroup_memory_limit().value_or(UINT64_MAX), configured_memory_max});
   apply_limit(RLIMIT_DATA, mapped.data, view);
   apply_limit(RLIMIT_AS, mapped.total, view);
   set_usable_memory(view.usable_memory_bytes);
