@@ -74,10 +74,7 @@ void Dialer::looked_up(Addresses found, const std::string& error) {
 }
 
 void Dialer::connect() {
-  const auto same = [this](const sockaddr_storage& one) { return std::memcmp(&one, &*last_, sizeof(one)) == 0; };
-  if (const auto last = last_ ? std::ranges::find_if(addresses_, same) : addresses_.end(); last != addresses_.end()) {
-    std::rotate(addresses_.begin(), last_was_good_ ? last : last + 1, addresses_.end());
-  }
+  last_.put_in_order(addresses_);
   deadline_us_ = now_us_ + kConnectMax_us;
   state_ = State::kConnecting;
   attempt_.emplace(loop_, [this](int status, UniqueStream socket) { finished(status, std::move(socket)); });
@@ -89,8 +86,7 @@ void Dialer::finished(int status, UniqueStream socket) {
     fail(status);
     return;
   }
-  last_ = attempt_->address();
-  last_was_good_ = false;
+  last_ = {attempt_->address(), false};
   attempt_.reset();
   state_ = State::kConnected;
   deadline_us_ = kNever;
@@ -110,8 +106,8 @@ void Dialer::fail(int status) {
 
 void Dialer::disconnected(std::uint64_t now_us) {
   now_us_ = now_us;
-  last_was_good_ = now_us - connected_us_ >= kStableAfter_us;
-  if (last_was_good_) {
+  last_.was_good = now_us - connected_us_ >= kStableAfter_us;
+  if (last_.was_good) {
     backoff_us_ = kBackoffMin_us;
     wait(kFirstRetryMax_us);
     return;

@@ -46,7 +46,7 @@ class Dialer {
   [[nodiscard]] const replica::PeerAddress& address() const { return address_; }
   [[nodiscard]] replica::Lane lane() const { return lane_; }
   // The address to which the host's name has last led a connection.
-  [[nodiscard]] const std::optional<sockaddr_storage>& last_connected() const { return last_; }
+  [[nodiscard]] const std::optional<sockaddr_storage>& last_connected() const { return last_.address; }
   // Why the last attempt failed, as words for the operator; empty while there is none.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
   // The peer was reached, and this is why it is of no use.
@@ -83,11 +83,10 @@ class Dialer {
   std::uint64_t deadline_us_;
   std::uint64_t connected_us_ = 0;
   std::uint64_t backoff_us_ = kBackoffMin_us;
-  std::optional<NameLookup> lookup_;      // may outlast the attempt that began it
-  Addresses addresses_;                   // what the name led to last, the one to be tried first in front
-  std::optional<sockaddr_storage> last_;  // the one that was connected to last
-  bool last_was_good_ = false;            // and had the peer that is looked for
-  std::optional<Connector> attempt_;      // while connecting
+  std::optional<NameLookup> lookup_;  // may outlast the attempt that began it
+  Addresses addresses_;               // what the name led to last, the one to be tried first in front
+  LastAddress last_;                  // the one that was connected to last; good if it had the peer that is looked for
+  std::optional<Connector> attempt_;  // while connecting
   std::string trouble_;
 };
 

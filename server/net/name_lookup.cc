@@ -3,6 +3,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <cstring>
 #include <mutex>
 #include <system_error>
@@ -86,6 +87,14 @@ void NameLookup::finish() {
   }
   const Done done = std::move(done_);
   done(std::move(found), error);  // may destroy `this`
+}
+
+void LastAddress::put_in_order(Addresses& addresses) const {
+  const auto is_last = [this](const sockaddr_storage& one) {
+    return address && std::memcmp(&one, &*address, sizeof(one)) == 0;
+  };
+  const auto last = std::ranges::find_if(addresses, is_last);
+  if (last != addresses.end()) std::rotate(addresses.begin(), was_good ? last : last + 1, addresses.end());
 }
 
 }  // namespace redraft::net

@@ -21,6 +21,15 @@ using HostAddresses = std::map<std::string, sockaddr_storage>;
 // Parses `host` as a numeric IP address. Returns nullopt for a hostname.
 [[nodiscard]] std::optional<sockaddr_storage> numeric_address(const std::string& host, std::uint16_t port);
 
+// Remembers which address of a name was tried last. The next attempt begins with it if it was good, and otherwise with
+// the one after it.
+struct LastAddress {
+  std::optional<sockaddr_storage> address;
+  bool was_good = false;
+
+  void put_in_order(Addresses& addresses) const;
+};
+
 // One DNS lookup, on its own thread. A dead name server takes half a minute to time out, and in libuv's thread pool two
 // such lookups would block all others.
 class NameLookup {
