@@ -29,6 +29,8 @@ class ByteStream {
     virtual void on_end(End end) = 0;
     // `unsent` has decreased, or a handshake has ended.
     virtual void on_written() = 0;
+    // Returns the most bytes that a Socket is to read at once.
+    [[nodiscard]] virtual std::size_t read_size_max() const { return SIZE_MAX; }
   };
 
   ByteStream() = default;
@@ -49,6 +51,10 @@ class ByteStream {
   [[nodiscard]] virtual std::uint64_t link_heard_ms() const { return 0; }
   // Returns true if the other side would accept the unsent bytes, but the stream's link is busy.
   [[nodiscard]] virtual bool waits_for_link() const { return false; }
+  // Tells the node that this stream is paused only until the proxy has memory for its reply.
+  virtual void report_queued() {}
+  // Returns true if the proxy has reported that since the last call.
+  [[nodiscard]] virtual bool take_queued() { return false; }
 
  protected:
   [[nodiscard]] Owner& owner() const { return *owner_; }
@@ -68,6 +74,8 @@ class Socket : public ByteStream {
   virtual void pause_heartbeats(bool /*paused*/) {}
   // Keeps the socket from being reset when it is destroyed, even if the other side is still sending.
   virtual void linger() {}
+  // Frees the buffers that are empty.
+  virtual void shrink_buffers() {}
   // Delivers the available input from outside the event loop.
   virtual void read_now() {}
   [[nodiscard]] virtual bool in_handshake() const { return false; }

@@ -14,11 +14,13 @@ bool is_valid(FrameKind kind, StreamId stream, std::size_t size) {
     case FrameKind::kOpen:
     case FrameKind::kFinish:
     case FrameKind::kClose:
+    case FrameKind::kQueued:
       return stream != 0 && size == 0;
     case FrameKind::kHeartbeat:
     case FrameKind::kPause:
-    case FrameKind::kResume:
       return stream == 0 && size == 0;
+    case FrameKind::kResume:
+      return stream == 0;
   }
   return false;
 }
@@ -34,17 +36,17 @@ FrameDecoder::Outcome FrameDecoder::next(std::string_view& input, Frame& frame) 
     const auto header = load_little<std::uint64_t>(header_.data());
     const auto kind = static_cast<FrameKind>(header & 0xff);
     const auto stream = static_cast<StreamId>(header >> 32);
-    const std::size_t size = (header >> 8) & 0xffffff;
+    const std::size_t size = (header >> 8) & kFrameSizeMax;
     if (!is_valid(kind, stream, size)) return Outcome::kMalformed;
     if (kind != FrameKind::kData) {
-      frame = {.kind = kind, .stream = stream, .credit = size};
+      frame = {.kind = kind, .stream = stream, .amount = size};
       return Outcome::kFrame;
     }
     if (copied == kFrameHeaderSize || !planted::is(planted::Bug::kReplyToOtherStream)) data_stream_ = stream;
-    data_left_ = size;
+    data_size_ = data_left_ = size;
   }
   if (input.empty()) return Outcome::kIncomplete;
-  frame = {.kind = FrameKind::kData, .stream = data_stream_, .data = input.substr(0, data_left_)};
+  frame = {.kind = FrameKind::kData, .stream = data_stream_, .amount = data_size_, .data = input.substr(0, data_left_)};
   input.remove_prefix(frame.data.size());
   data_left_ -= frame.data.size();
   return Outcome::kFrame;

@@ -14,13 +14,25 @@ namespace redraft::multiplex {
 
 using StreamId = std::uint32_t;
 
-enum class FrameKind : std::uint8_t { kOpen = 1, kData, kCredit, kFinish, kClose, kHeartbeat, kPause, kResume };
+enum class FrameKind : std::uint8_t {
+  kOpen = 1,
+  kData,
+  kCredit,
+  kFinish,
+  kClose,
+  kHeartbeat,
+  kPause,
+  kResume,
+  kQueued
+};
 
 inline constexpr std::size_t kFrameHeaderSize = 8;
 inline constexpr std::size_t kFrameDataMax = std::size_t{64} << 10;
 inline constexpr std::string_view kHeartbeat{"\6\0\0\0\0\0\0\0", kFrameHeaderSize};
 
-// `size` is that of the data that follow, or the amount of credit. It must be below 2^24.
+inline constexpr std::size_t kFrameSizeMax = 0xffffff;
+
+// `size` is that of the data that follow, the amount of credit, or the length of a pause.
 inline void append_header(std::string& to, FrameKind kind, StreamId stream, std::size_t size = 0) {
   append_little(to, std::uint64_t{stream} << 32 | std::uint64_t{size} << 8 | static_cast<std::uint8_t>(kind));
 }
@@ -28,7 +40,7 @@ inline void append_header(std::string& to, FrameKind kind, StreamId stream, std:
 struct Frame {
   FrameKind kind = FrameKind::kHeartbeat;
   StreamId stream = 0;
-  std::size_t credit = 0;
+  std::size_t amount = 0;      // of all of the data, of credit, or the length of a pause
   std::string_view data = {};  // all of a frame's data, or the part that has arrived
 };
 
@@ -44,6 +56,7 @@ class FrameDecoder {
   std::array<char, kFrameHeaderSize> header_{};
   std::size_t header_size_ = 0;
   StreamId data_stream_ = 0;
+  std::size_t data_size_ = 0;
   std::size_t data_left_ = 0;
 };
 

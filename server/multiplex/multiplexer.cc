@@ -14,10 +14,11 @@ namespace {
 constexpr std::size_t kLinkBacklogMax = std::size_t{256} << 10;
 constexpr std::size_t kShortWriteMax = std::size_t{4} << 10;
 constexpr int kWritesPerFlush = 4;
-// Input in pieces of this size shows a bulk transfer, for which the credit grows.
-constexpr std::size_t kBulkPiece = std::size_t{16} << 10;
+// Frames of this size show a bulk transfer, for which the credit grows.
+constexpr std::size_t kBulkFrame = std::size_t{16} << 10;
 constexpr std::uint64_t kSilenceMin_ms = 5 * Socket::kHeartbeatInterval_ms;
 constexpr std::uint64_t kSilencePerCheckMax_ms = 150;
+constexpr std::uint64_t kPauseUnit_ms = 100;
 
 }  // namespace
 
@@ -33,7 +34,9 @@ class Multiplexer::Stream final : public ByteStream {
   }
 
   void read(bool wanted) override {
-    if (!std::exchange(reading_, wanted)) deliver_later();
+    if (std::exchange(reading_, wanted)) return;
+    deliver_later();
+    credit_later();
   }
 
   void write(std::string& bytes) override {
@@ -80,10 +83,14 @@ class Multiplexer::Stream final : public ByteStream {
     return credit_ <= kCreditMax;
   }
 
-  [[nodiscard]] bool receive(std::string_view data) {
+  void return_credit() {
+    if (owes_credit()) append_header(link_->output_, FrameKind::kCredit, id_, std::exchange(uncredited_, 0));
+  }
+
+  [[nodiscard]] bool receive(std::string_view data, std::size_t frame_size) {
     if (input_has_ended_ || inbox_.size() + uncredited_ + data.size() > window_) return false;
     if (reading_ && inbox_.empty()) {
-      pass_on(data);
+      pass_on(data, frame_size >= kBulkFrame);
     } else {
       inbox_.append(data);
     }
@@ -106,7 +113,7 @@ class Multiplexer::Stream final : public ByteStream {
     if (!inbox_.empty()) {
       const std::string data = std::exchange(inbox_, {});
       deliver_later();
-      return pass_on(data);
+      return pass_on(data, data.size() >= kBulkFrame);
     }
     if (!pending_end_) return;
     if (pending_end_ == End::kClosed) leave_link();
@@ -123,6 +130,11 @@ class Multiplexer::Stream final : public ByteStream {
 
   [[nodiscard]] std::uint64_t link_heard_ms() const override { return link_ != nullptr ? link_->heard_ms_ : heard_ms_; }
   [[nodiscard]] bool waits_for_link() const override { return unsent() > 0 && credit_ > 0; }
+  void report_queued() override {
+    if (link_ != nullptr && link_->extends_frames_) append_header(link_->output_, FrameKind::kQueued, id_);
+  }
+  void note_queued() { was_queued_ = true; }
+  [[nodiscard]] bool take_queued() override { return std::exchange(was_queued_, false); }
 
   void leave_link() {
     heard_ms_ = link_->heard_ms_;
@@ -153,19 +165,24 @@ class Multiplexer::Stream final : public ByteStream {
     if (link_ != nullptr && reading_ && (!inbox_.empty() || pending_end_)) link_->resumed_.push_back(id_);
   }
 
-  void pass_on(std::string_view data) {
+  void pass_on(std::string_view data, bool is_bulk) {
     const std::size_t before = window_;
     if (link_->extra_credit_ > link_->extra_credit_max_) {
       window_ -= std::min(data.size(), window_ - kFirstCredit);
-    } else if (data.size() >= kBulkPiece) {
+    } else if (is_bulk) {
       window_ += std::min(data.size(), kCreditMax - window_);
     }
     link_->extra_credit_ += window_ - before;
     uncredited_ += data.size() + window_ - before;
-    if (uncredited_ >= kFirstCredit / 2 && !input_has_ended_) {
-      append_header(link_->output_, FrameKind::kCredit, id_, std::exchange(uncredited_, 0));
-    }
+    credit_later();
     owner().on_data(data);
+  }
+
+  [[nodiscard]] bool owes_credit() const { return reading_ && uncredited_ >= kFirstCredit / 2 && !input_has_ended_; }
+
+  // The owner may pause the stream because of the data that it is given, and then wants no more.
+  void credit_later() {
+    if (link_ != nullptr && owes_credit()) link_->debtors_.push_back(id_);
   }
 
   Multiplexer* link_;  // null once the stream has ended
@@ -176,6 +193,7 @@ class Multiplexer::Stream final : public ByteStream {
   std::size_t credit_ = kFirstCredit;
   std::string output_;  // waits for credit or for its turn
   std::size_t sent_ = 0;
+  bool was_queued_ = false;
 
   bool reading_ = false;
   bool input_has_ended_ = false;
@@ -237,13 +255,18 @@ bool Multiplexer::handle(const Frame& frame) {
     return true;
   }
   if (frame.stream == 0 && frame.kind != FrameKind::kHeartbeat) {
+    if (accept_ && frame.kind == FrameKind::kResume && is_late_resume(frame.amount)) end(End::kLinkSilent);
     if (accept_) set_paused(frame.kind == FrameKind::kPause);
     return accept_ != nullptr;
   }
   if (stream == nullptr) return true;  // a heartbeat, or a frame that has crossed this side's close
-  if (frame.kind == FrameKind::kData) return stream->receive(frame.data);
-  if (frame.kind == FrameKind::kCredit) return stream->add_credit(frame.credit);
-  stream->receive_end(frame.kind == FrameKind::kFinish ? End::kFinished : End::kClosed);
+  if (frame.kind == FrameKind::kData) return stream->receive(frame.data, frame.amount);
+  if (frame.kind == FrameKind::kCredit) return stream->add_credit(frame.amount);
+  if (frame.kind == FrameKind::kQueued) {
+    stream->note_queued();
+  } else {
+    stream->receive_end(frame.kind == FrameKind::kFinish ? End::kFinished : End::kClosed);
+  }
   return true;
 }
 
@@ -273,6 +296,10 @@ void Multiplexer::fill() {
 }
 
 void Multiplexer::flush() {
+  for (const StreamId id : debtors_) {
+    if (Stream* const stream = find(id)) stream->return_credit();
+  }
+  debtors_.clear();
   for (int i = 0; i < kWritesPerFlush && !end_ && socket_->unsent() == 0; ++i) {
     fill();
     if (output_.empty()) return;
@@ -282,28 +309,44 @@ void Multiplexer::flush() {
 
 bool Multiplexer::has_work() const {
   if (end_) return false;
-  return !input_.empty() || !resumed_.empty() || ((!output_.empty() || !senders_.empty()) && socket_->unsent() == 0);
+  if (!input_.empty() || !resumed_.empty() || !debtors_.empty()) return true;
+  return (!output_.empty() || !senders_.empty()) && socket_->unsent() == 0;
 }
 
 // ---- The end of the link
 
 void Multiplexer::check_silence(std::uint64_t now_ms, std::uint64_t timeout_ms) {
   const std::uint64_t last_ms = std::exchange(checked_ms_, now_ms);
-  if (last_ms != 0 && !paused_) silent_ms_ += std::min(now_ms - last_ms, kSilencePerCheckMax_ms);
-  if (silent_ms_ > std::max(timeout_ms, kSilenceMin_ms)) end(End::kLinkSilent);
+  silence_max_ms_ = std::max(timeout_ms, kSilenceMin_ms);
+  if (last_ms == 0) return;
+  // Either end errs toward accepting a resume: the node counts no time in which it was busy, and the proxy all.
+  const std::uint64_t regular_ms = std::min(now_ms - last_ms, kSilencePerCheckMax_ms);
+  if (paused_) paused_ms_ += accept_ ? regular_ms : now_ms - last_ms;
+  if (!paused_) silent_ms_ += regular_ms;
+  if (silent_ms_ > silence_max_ms_) end(End::kLinkSilent);
+}
+
+// The node expects no heartbeats during a pause, so a cut network can delay the requests that end one without notice.
+// If they took longer than the proxy waits, their clients may have given up, and they must not run.
+bool Multiplexer::is_late_resume(std::size_t pause_units) const {
+  constexpr std::uint64_t kClockDrift = 1000;  // one part in so many
+  if (pause_units == 0 || pause_units == kFrameSizeMax) return false;
+  return paused_ms_ > pause_units * kPauseUnit_ms + paused_ms_ / kClockDrift + silence_max_ms_;
 }
 
 void Multiplexer::note_need(bool is_needed) {
   constexpr std::uint32_t kTicksBeforePause = 10;
   unneeded_ticks_ = is_needed ? 0 : std::min(unneeded_ticks_ + 1, kTicksBeforePause);
   if (paused_ == (unneeded_ticks_ == kTicksBeforePause)) return;
+  const std::size_t pause_units = std::min<std::uint64_t>(paused_ms_ / kPauseUnit_ms + 1, kFrameSizeMax);
+  append_header(output_, paused_ ? FrameKind::kResume : FrameKind::kPause, 0,
+                paused_ && extends_frames_ ? pause_units : 0);
   set_paused(!paused_);
-  append_header(output_, paused_ ? FrameKind::kPause : FrameKind::kResume, 0);
 }
 
 void Multiplexer::set_paused(bool paused) {
   paused_ = paused;
-  silent_ms_ = 0;
+  silent_ms_ = paused_ms_ = 0;
   socket_->pause_heartbeats(paused);
 }
 

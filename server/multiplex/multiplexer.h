@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/multiplex/byte_stream.h"
 #include "server/multiplex/frames.h"
@@ -46,6 +47,9 @@ class Multiplexer final : private ByteStream::Owner {
   // The proxy calls this ten times a second. Both ends pause their heartbeats, and ignore silence, once no client has
   // depended on the link for a second. Any data resumes them.
   void note_need(bool is_needed);
+  // Makes the proxy say how long each pause has lasted, and which streams are queued. A node of release 0.5.0 accepts
+  // neither.
+  void extend_frames() { extends_frames_ = true; }
   // Limits the credit of all streams together beyond kFirstCredit each, because a paused stream buffers its credit.
   void limit_credit(std::uint64_t bytes) { extra_credit_max_ = bytes; }
   // Ends all streams. The node's end discards their undelivered input, so that no request runs from now on.
@@ -72,6 +76,7 @@ class Multiplexer final : private ByteStream::Owner {
   [[nodiscard]] bool has_room_for(std::size_t size) const;
   void fill();
   void set_paused(bool paused);
+  [[nodiscard]] bool is_late_resume(std::size_t pause_units) const;
 
   std::unique_ptr<Socket> socket_;
   Accept accept_;
@@ -83,15 +88,19 @@ class Multiplexer final : private ByteStream::Owner {
 
   FrameDecoder decoder_;
   std::string first_input_;
-  std::string_view input_;        // received and not decoded yet
-  std::deque<StreamId> resumed_;  // streams that are read again and have input
+  std::string_view input_;         // received and not decoded yet
+  std::deque<StreamId> resumed_;   // streams that are read again and have input
+  std::vector<StreamId> debtors_;  // streams that return credit at the next flush, unless they are paused by then
   std::string output_;
   std::deque<StreamId> senders_;  // streams that have credit and wait for their turn to send
 
   std::uint64_t checked_ms_ = 0;
   std::uint64_t heard_ms_ = 0;  // the last check before the last input
   std::uint64_t silent_ms_ = 0;
+  std::uint64_t silence_max_ms_ = 0;
+  std::uint64_t paused_ms_ = 0;
   std::uint32_t unneeded_ticks_ = 0;
+  bool extends_frames_ = false;
   bool paused_ = false;
 };
 

@@ -4,8 +4,10 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 
@@ -15,6 +17,8 @@ namespace redraft::net {
 namespace {
 
 constexpr int kReadsPerEvent = 4;
+constexpr std::size_t kEncryptedAtOnce = std::size_t{256} << 10;
+constexpr int kPiecesPerFlush = 4;
 constexpr std::size_t kPendingKept = std::size_t{64} << 10;
 // A short request waits behind whatever the kernel has queued for a link, so that queue is kept short.
 constexpr int kLinkQueueMax = 128 << 10;
@@ -23,6 +27,11 @@ constexpr int kLinkQueueMax = 128 << 10;
 ssize_t send_some(int fd, std::string_view bytes) {
   const ssize_t sent = ::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
   return sent < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : sent;
+}
+
+bool has_unread_input(int fd) {
+  int size = 0;
+  return ioctl(fd, FIONREAD, &size) == 0 && size > 0;
 }
 
 }  // namespace
@@ -120,12 +129,13 @@ void PolledSocket::read(bool wanted) {
 
 void PolledSocket::read_now() {
   for (int i = 0; i < kReadsPerEvent && reading_; ++i) {
-    const ssize_t size = ::recv(fd_.get(), group_.input_.get(), SocketGroup::kReadSize, 0);
+    const std::size_t wanted = std::min(SocketGroup::kReadSize, owner().read_size_max());
+    const ssize_t size = ::recv(fd_.get(), group_.input_.get(), wanted, 0);
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (size <= 0) return end_input(size == 0 ? multiplex::End::kFinished : multiplex::End::kClosed);
     const std::string_view bytes(group_.input_.get(), static_cast<std::size_t>(size));
     codec_ != nullptr ? decrypt(bytes) : owner().on_data(bytes);
-    if (bytes.size() < SocketGroup::kReadSize) return;
+    if (bytes.size() < wanted) return;
   }
 }
 
@@ -156,7 +166,9 @@ void PolledSocket::end_input(multiplex::End end) {
 void PolledSocket::write(std::string& bytes) {
   if (bytes.empty() || unsent_ > 0 || in_handshake_) return;
   std::unique_lock lock(mutex_);
-  if (codec_ != nullptr) {
+  if (codec_ != nullptr && bytes.size() > 2 * kEncryptedAtOnce) {
+    plain_output_ = std::exchange(bytes, {});
+  } else if (codec_ != nullptr) {
     write_failed_ = write_failed_ || !codec_->open() || !codec_->write(bytes);
   } else if (!plain_output_.empty()) {  // the kernel has not taken all of a heartbeat
     plain_output_ += bytes;
@@ -174,7 +186,7 @@ void PolledSocket::finish() {
   if (sending_ != Sending::kOpen) return;
   sending_ = Sending::kFinishing;
   std::unique_lock lock(mutex_);
-  if (codec_ != nullptr) codec_->end();
+  if (codec_ != nullptr && plain_output_.empty()) codec_->end();
   flush(std::move(lock));
 }
 
@@ -182,7 +194,11 @@ void PolledSocket::finish() {
 // arrived. The shutdown makes sure that the input ends after those.
 void PolledSocket::flush(std::unique_lock<std::mutex> lock) {
   send_pending();
-  unsent_ = pending().size() - sent_;
+  for (int i = 0; i < kPiecesPerFlush && codec_ != nullptr && !plain_output_.empty() && pending().empty(); ++i) {
+    encrypt_piece();
+    send_pending();
+  }
+  unsent_ = pending().size() - sent_ + (codec_ != nullptr ? plain_output_.size() - encrypted_ : 0);
   const bool failed = write_failed_;
   lock.unlock();
   watch();
@@ -191,6 +207,23 @@ void PolledSocket::flush(std::unique_lock<std::mutex> lock) {
     ::shutdown(fd_.get(), SHUT_WR);
   }
   if (failed) ::shutdown(fd_.get(), SHUT_RDWR);
+}
+
+// A long text is encrypted as the kernel takes it, so that it is not in memory twice.
+void PolledSocket::encrypt_piece() {
+  const std::string_view piece = std::string_view(plain_output_).substr(encrypted_, kEncryptedAtOnce);
+  write_failed_ = write_failed_ || !codec_->open() || !codec_->write(piece);
+  encrypted_ += piece.size();
+  if (encrypted_ < plain_output_.size() && !write_failed_) return;
+  encrypted_ = 0;
+  std::string().swap(plain_output_);
+  if (sending_ == Sending::kFinishing) codec_->end();
+}
+
+void PolledSocket::shrink_buffers() {
+  const std::lock_guard lock(mutex_);
+  if (plain_output_.empty()) plain_output_.shrink_to_fit();
+  if (codec_ != nullptr && !in_handshake_) codec_->shrink_buffers();
 }
 
 void PolledSocket::send_pending() {
@@ -216,12 +249,15 @@ void PolledSocket::pause_heartbeats(bool paused) {
   heartbeats_are_paused_ = paused;
 }
 
-// Pending bytes show that this process is alive as well as a heartbeat does.
+// Pending bytes show that this process is alive as well as a heartbeat does. Unread input on a paused link may be the
+// end of the pause, which a busy event loop has yet to see.
 void PolledSocket::send_heartbeat() {
   const std::lock_guard lock(mutex_);
-  if (write_failed_ || (heartbeats_are_paused_ && pending().empty())) return;
+  if (write_failed_ || (heartbeats_are_paused_ && pending().empty() && !has_unread_input(fd_.get()))) return;
   if (pending().empty() && codec_ == nullptr) {
     plain_output_ = multiplex::kHeartbeat;
+  } else if (pending().empty() && !plain_output_.empty()) {
+    encrypt_piece();
   } else if (pending().empty() && codec_->open()) {
     write_failed_ = !codec_->write(multiplex::kHeartbeat);
   }

@@ -73,6 +73,7 @@ class PolledSocket final : public multiplex::Socket {
   void start_heartbeats() override;
   void pause_heartbeats(bool paused) override;
   void linger() override { lingers_ = true; }
+  void shrink_buffers() override;
   void read_now() override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
   [[nodiscard]] std::string tls_error() const override;
@@ -90,6 +91,7 @@ class PolledSocket final : public multiplex::Socket {
   void flush(std::unique_lock<std::mutex> lock);
   // These require the lock.
   [[nodiscard]] std::string& pending() { return codec_ != nullptr ? codec_->unsent() : plain_output_; }
+  void encrypt_piece();
   void send_pending();
 
   SocketGroup& group_;
@@ -106,7 +108,8 @@ class PolledSocket final : public multiplex::Socket {
   mutable std::mutex mutex_;  // guards the following members against the heartbeat thread
   std::unique_ptr<tls::Codec> codec_;
   std::string plain_output_;
-  std::size_t sent_ = 0;  // bytes at the front of `pending`
+  std::size_t encrypted_ = 0;  // with TLS: the bytes at the front of `plain_output_` that the codec has taken
+  std::size_t sent_ = 0;       // bytes at the front of `pending`
   bool write_failed_ = false;
   bool heartbeats_are_paused_ = false;
 };

@@ -128,6 +128,24 @@ TEST_F(MultiplexerTest, AStreamThatIsNotReadHoldsOnlyItsCreditAndDelaysNoOther) 
   EXPECT_EQ(served_[0].end, End::kFinished);
 }
 
+TEST_F(MultiplexerTest, TheCreditOfABulkTransferGrowsHoweverTheNetworkCutsIt) {
+  constexpr std::size_t kPacket = 1400;
+  constexpr std::size_t kSize = 1'000'000;
+  User& bulk = open();
+  User& chatty = open();
+  for (std::size_t sent = 0; sent < kSize; sent += 1000) {
+    chatty.send(std::string(1000, 'x'));
+    transfer(kPacket);
+  }
+  bulk.send(std::string(kSize, 'x'));
+  for (int i = 0; i < 1000; ++i) transfer(kPacket);
+  for (User& served : served_) served.stream->read(false);
+  for (User& client : clients_) client.send(std::string(kSize, 'x'));
+  settle();
+  EXPECT_EQ(bulk.stream->unsent(), 0U);
+  EXPECT_GE(chatty.stream->unsent(), kSize - Multiplexer::kFirstCredit);
+}
+
 TEST_F(MultiplexerTest, OnlyAStreamThatIsReadWaitsForABusyLink) {
   for (int i = 0; i < 50; ++i) open().send(std::string(1'000'000, 'x'));
   transfer();
@@ -138,6 +156,18 @@ TEST_F(MultiplexerTest, OnlyAStreamThatIsReadWaitsForABusyLink) {
   EXPECT_TRUE(clients_[25].stream->waits_for_link());
   settle();
   EXPECT_FALSE(clients_[25].stream->waits_for_link());
+}
+
+TEST_F(MultiplexerTest, OnlyANodeThatAcceptsItLearnsThatAStreamIsQueued) {
+  open();
+  for (const bool accepts : {false, true}) {
+    if (accepts) proxy_->extend_frames();
+    clients_[0].stream->report_queued();
+    transfer();
+    EXPECT_EQ(served_[0].stream->take_queued(), accepts);
+    EXPECT_FALSE(served_[0].stream->take_queued());
+    EXPECT_FALSE(served_[0].end);
+  }
 }
 
 TEST_F(MultiplexerTest, AShortWriteOvertakesTheLongOnesOfOtherStreams) {
