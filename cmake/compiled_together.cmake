@@ -43,7 +43,7 @@ compiled_together(store_unit regex json store)
 compiled_together(search_unit search_rows search_vector search_expressions search search_indexes search_aggregate
                   search_commands CALLS_SCRIPTS)
 compiled_together(modules_unit json_commands bloom_commands rdb_modules)
-compiled_together(group_unit metrics state disk peers group)
+compiled_together(group_unit proxy_protocol metrics state disk peers group)
 compiled_together(node_unit subscribers local shards clients replica)
 compiled_together(net_unit multiplex net_tls net_transport net node_link proxy_core proxy CALLS_SCRIPTS)
 

@@ -1,0 +1,84 @@
+#include "server/proxy_protocol/replies.h"
+
+namespace redraft::protocol {
+namespace {
+
+constexpr std::size_t kViewElements = 7;
+
+std::string routes_to_line(const Routes& routes) {
+  WordWriter writer;
+  writer.add(routes.self);
+  writer.add(routes.home);
+  writer.add(routes.orders_across_shards ? "all" : "shard");
+  writer.add(routes.writes_get_ids ? "yes" : "no");
+  writer.add(routes.idle_timeout_s);
+  writer.add(routes.shards.size());
+  writer.add(routes.shards);
+  writer.add(routes.slots);
+  return writer.line();
+}
+
+Routes routes_from_line(std::string_view line) {
+  const std::vector<std::string_view> words = split_words(line);
+  WordReader reader(words);
+  Routes routes;
+  reader.read(routes.self);
+  reader.read(routes.home);
+  routes.orders_across_shards = reader.next<std::string_view>() == "all";
+  routes.writes_get_ids = reader.next<std::string_view>() == "yes";
+  reader.read(routes.idle_timeout_s);
+  for (auto left = reader.next<std::uint64_t>(); left > 0 && !reader.at_end(); --left) {
+    reader.read(routes.shards.emplace_back());
+  }
+  reader.read(routes.slots);
+  return routes;
+}
+
+}  // namespace
+
+std::string text_to_sign(std::string_view signer, std::string_view challenge, std::string_view claim) {
+  return std::string(signer).append(" ").append(challenge).append(" ").append(claim);
+}
+
+WatchCheck parse_watch_check(std::string_view reply) {
+  if (reply == ":0\r\n") return WatchCheck::kUnchanged;
+  return reply == ":2\r\n" ? WatchCheck::kLeaderAborts : WatchCheck::kChanged;
+}
+
+std::uint32_t Identity::shard_in(std::string_view text) {
+  return static_cast<std::uint32_t>(resp::parse_uint64(text.substr(0, text.find(':'))).value_or(0));
+}
+
+void View::write(resp::Writer& reply) const {
+  WordWriter identity_words;
+  identity_words.add(identities);
+  reply.array(kViewElements);
+  reply.bulk(leader ? to_line(*leader) : "");
+  reply.bulk(routes ? routes_to_line(*routes) : "");
+  reply.bulk(identity_words.line());
+  reply.integer(static_cast<std::int64_t>(election_timeout_ms));
+  reply.integer(is_home ? 1 : 0);
+  reply.bulk(home_nodes);
+  reply.bulk(live_members);
+}
+
+std::optional<View> View::parse(const resp::Reply& reply) {
+  const std::vector<resp::Reply>& parts = reply.elements;
+  if (parts.size() < kViewElements - 1) return std::nullopt;
+  View view;
+  if (!parts[0].text.empty()) view.leader = from_line<Leader>(parts[0].text);
+  if (!parts[1].text.empty()) view.routes = routes_from_line(parts[1].text);
+  const std::vector<std::string_view> identity_words = split_words(parts[2].text);
+  WordReader(identity_words).read(view.identities);
+  view.election_timeout_ms = static_cast<std::uint64_t>(parts[3].integer);
+  view.is_home = parts[4].integer != 0;
+  view.home_nodes = parts[5].text;
+  if (parts.size() >= kViewElements) view.live_members = parts[6].text;
+  return view;
+}
+
+std::string_view View::home_group() const {
+  return is_home && !identities.empty() ? Identity::group_in(identities.front().text) : std::string_view();
+}
+
+}  // namespace redraft::protocol

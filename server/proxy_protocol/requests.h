@@ -1,0 +1,224 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "resp/request.h"
+#include "server/proxy_protocol/fields.h"
+
+// The requests of a proxy to a node. Each begins with CLIENT PROXIED and its name (docs/internals/proxy-protocol.md).
+
+namespace redraft::protocol {
+
+// ---- The handshake, which is the first request of a connection or a stream
+
+struct AskChallenge : NoFields {
+  static constexpr std::string_view kName = "CHALLENGE";
+};
+
+struct OpenLink {
+  static constexpr std::string_view kName = "LINK";
+  std::string_view link_name;  // the same for each link that replaces this one
+  static auto fields(auto& self) { return std::tie(self.link_name); }
+};
+
+// A standalone proxy will ask for the view on this connection.
+struct WatchCluster : NoFields {
+  static constexpr std::string_view kName = "WATCH";
+};
+
+struct AttachClient {
+  std::uint64_t client_id = 0;  // 0 asks for a new one
+  // For a blocking command that a change of leader has interrupted: how long it has waited, and its position among the
+  // blocked clients of the previous leader. Both are 0 otherwise.
+  std::uint64_t waited_ms = 0;
+  std::uint64_t rank = 0;
+  std::optional<bool> uses_tls = {};
+  std::optional<std::uint64_t> ticket = {};  // for `client_id`; it requires `uses_tls` to be set
+  static auto fields(auto& self) {
+    return std::tie(self.client_id, self.waited_ms, self.rank, self.uses_tls, self.ticket);
+  }
+};
+
+// The only handshake of release 0.2.0. It asks for no notes.
+struct AttachBasic : NoFields {};
+
+struct Proof {
+  static constexpr std::string_view kName = "PROOF";
+  std::string_view claim;  // "nonce from to"
+  std::string_view signature;
+  static auto fields(auto& self) { return std::tie(self.claim, self.signature); }
+};
+
+struct Handshake {
+  // std::monostate stands for a malformed purpose.
+  using Purpose = std::variant<std::monostate, AskChallenge, OpenLink, WatchCluster, AttachClient, AttachBasic>;
+
+  bool local = true;  // the client is on the proxy's machine
+  Purpose purpose;
+  std::optional<Proof> proof = {};
+
+  [[nodiscard]] static std::optional<Handshake> parse(Words request);
+  template <class Kind>
+  [[nodiscard]] const Kind* as() const {
+    return std::get_if<Kind>(&purpose);
+  }
+};
+[[nodiscard]] std::string encode(const Handshake& handshake);
+
+// ---- Restoring a client's state
+
+struct AskOutcome {
+  static constexpr std::string_view kName = "OUTCOME";
+  std::uint64_t term = 0;  // this and `connection` name the session
+  std::uint64_t connection = 0;
+  std::uint64_t answered = 0;
+  std::optional<std::uint64_t> ticket = {};
+  static auto fields(auto& self) { return std::tie(self.term, self.connection, self.answered, self.ticket); }
+};
+
+struct SetAddress {
+  static constexpr std::string_view kName = "ADDRESS";
+  std::string_view peer;
+  std::string_view local;
+  static auto fields(auto& self) { return std::tie(self.peer, self.local); }
+};
+
+struct RestoreWatches {
+  static constexpr std::string_view kName = "WATCHES";
+  std::string_view descriptions;
+  std::uint64_t verified_index = 0;
+  static auto fields(auto& self) { return std::tie(self.descriptions, self.verified_index); }
+};
+
+struct CheckMissed {
+  static constexpr std::string_view kName = "MISSED";
+  std::uint64_t gap_ms = 0;
+  std::optional<std::uint64_t> bytes_received = {};  // on the stream that was lost
+  static auto fields(auto& self) { return std::tie(self.gap_ms, self.bytes_received); }
+};
+
+struct BeginSession {
+  static constexpr std::string_view kName = "SESSION";
+  // The value of `wanted` from a proxy that understands -DEFERRED. Release 0.4.0 sends 1, and 0 asks for no session.
+  static constexpr std::uint64_t kWithDeferral = 2;
+  std::uint64_t wanted = 0;
+  std::uint64_t previous_term = 0;
+  std::uint64_t previous_connection = 0;
+  bool misrouted = false;
+  std::optional<std::uint64_t> ticket = {};  // for the previous session
+  static auto fields(auto& self) {
+    return std::tie(self.wanted, self.previous_term, self.previous_connection, self.misrouted, self.ticket);
+  }
+};
+
+// ---- While a client is served
+
+// A client that disconnects within this time of its last request is assumed not to have waited for a reply.
+inline constexpr std::uint64_t kImmediateClose_ms = 20;
+
+struct Seen {
+  static constexpr std::string_view kName = "SEEN";
+  std::uint64_t confirmed = 0;
+  std::uint64_t writes_until = 0;
+  static auto fields(auto& self) { return std::tie(self.confirmed, self.writes_until); }
+};
+
+struct Retry : NoFields {
+  static constexpr std::string_view kName = "RETRY";
+};
+
+struct Resume : NoFields {
+  static constexpr std::string_view kName = "RESUME";
+};
+
+struct EndSession : NoFields {
+  static constexpr std::string_view kName = "END";
+};
+
+// Takes the place of a client's own CLIENT PROXIED, and always fails.
+struct Forged : NoFields {
+  static constexpr std::string_view kName = "REFUSED";
+};
+
+// ---- Finding the leaders
+
+struct AskView {
+  static constexpr std::string_view kName = "VIEW";
+  // The status report of a standalone proxy, as "name=value,...". The node shows it in INFO proxies.
+  std::optional<std::string_view> report = {};
+  static auto fields(auto& self) { return std::tie(self.report); }
+};
+
+struct ReportMismatch {
+  static constexpr std::string_view kName = "MISMATCH";
+  std::string_view expected_identity;
+  std::string_view address;
+  std::string_view reason;
+  static auto fields(auto& self) { return std::tie(self.expected_identity, self.address, self.reason); }
+};
+
+// ---- Older releases
+
+// Follows a repeated WATCH. Index 0 reports that the proxy has lost the watched keys.
+struct CheckWatched {
+  static constexpr std::string_view kName = "WATCHED";
+  std::uint64_t index = 0;
+  std::uint64_t expiry_ms = 0;
+  static auto fields(auto& self) { return std::tie(self.index, self.expiry_ms); }
+};
+
+// Lists the CLIENT ONCE ids of the requests that are sent again, in their order.
+struct AnnounceResends {
+  static constexpr std::string_view kName = "RESENDS";
+  struct Id {
+    std::uint64_t made_ms = 0;
+    std::uint64_t hash = 0;
+    static auto fields(auto& self) { return std::tie(self.made_ms, self.hash); }
+  };
+  std::vector<Id> ids;
+  static auto fields(auto& self) { return std::tie(self.ids); }
+};
+
+// A proxy of release 0.4.0 multiplexes the reads of several clients on one connection.
+struct ShareConnection : NoFields {
+  static constexpr std::string_view kName = "SHARED";
+};
+
+struct NameReaders {
+  static constexpr std::string_view kName = "FOR";
+  std::string_view client_ids;  // 8 little-endian bytes for each of the following reads
+  static auto fields(auto& self) { return std::tie(self.client_ids); }
+};
+
+// ---- Encoding and parsing
+
+// Returns true if the request begins with CLIENT PROXIED as a proxy spells it.
+[[nodiscard]] inline bool is_request(Words request) {
+  return request.size() >= 3 && request[1] == "PROXIED" && request[0] == "CLIENT";
+}
+
+// Returns a writer that has the words CLIENT PROXIED and `name`.
+[[nodiscard]] WordWriter begin_request(std::string_view name);
+
+template <class Request>
+[[nodiscard]] std::string encode(const Request& request) {
+  WordWriter writer = begin_request(Request::kName);
+  writer.add(request);
+  return resp::encode_request(writer.words());
+}
+
+// Parses a CLIENT PROXIED. Returns nothing if it has another name, or is malformed.
+template <class Request>
+[[nodiscard]] std::optional<Request> parse(Words request) {
+  if (request.size() < 3 || request[2] != Request::kName) return std::nullopt;
+  WordReader reader(request.subspan(3));
+  const auto parsed = reader.next<Request>();
+  return reader.exact() ? std::optional(parsed) : std::nullopt;
+}
+
+}  // namespace redraft::protocol
