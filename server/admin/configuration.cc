@@ -11,13 +11,14 @@
 #include "server/net/tls/directives.h"
 #include "server/replica/clients/command_names.h"
 #include "server/replica/peer_port.h"
+#include "server/replica/settings/proxy_settings.h"
 #include "server/replica/settings/settings.h"
 #include "server/replica/state/own_users.h"
 
 namespace redraft::admin {
 namespace {
 
-Status check_ports(const replica::Settings& settings) {
+Status check_ports(const replica::Settings& settings, bool is_proxy) {
   const replica::Values& values = settings.values();
   std::map<std::string, std::string_view> directives;  // by port
   for (const std::string_view name : {"port", "tls-port", "proxy-port", "tls-proxy-port", "peer-port", "http-port"}) {
@@ -25,7 +26,7 @@ Status check_ports(const replica::Settings& settings) {
     if (port == "0" || directives.emplace(port, name).second) continue;
     return refusal(fmt::format("{} and {} are both {}", directives[port], name, port));
   }
-  if (values.peer_port != 0 || values.main_port() == 0) return Done{};
+  if (is_proxy || values.peer_port != 0 || values.main_port() == 0) return Done{};
   const bool needs_peers = values.initial_cluster.size() > 1 || !values.join.empty() || !values.meet.empty();
   const unsigned peer_port = values.main_port() + 10000U;
   if (needs_peers && peer_port > 65535) return refusal("peer-port must be given, since port + 10000 is above 65535");
@@ -80,13 +81,18 @@ void check_paths(const replica::Values& values, std::vector<std::string>& warnin
   }
 }
 
-// Makes the checks of a starting node that neither open its data directory nor listen on its ports.
+// Makes the checks of a starting node or proxy that neither open a data directory nor listen on ports.
 Status check_settings(replica::Settings& settings, std::vector<std::string>& warnings) {
   replica::Values& values = settings.values();
+  // The package's file for the proxy has no `nodes` until the operator adds them.
+  const bool is_proxy = settings.given("nodes") || settings.config_file().ends_with("/redraft-proxy.conf");
+  if (is_proxy) {
+    if (const auto nodes = replica::check_proxy_settings(settings); !nodes) return nodes.error();
+  }
   if (values.port == 0 && values.tls_port == 0 && values.unix_socket.empty()) {
     return refusal("port, tls-port and unixsocket are all disabled, so no client could connect");
   }
-  if (Status ports = check_ports(settings); !ports) return ports;
+  if (Status ports = check_ports(settings, is_proxy); !ports) return ports;
   if (Status addresses = check_addresses(settings, warnings); !addresses) return addresses;
   if (Status sockets = check_sockets(settings, warnings); !sockets) return sockets;
   check_paths(values, warnings);

@@ -10,7 +10,7 @@ target_link_libraries(version PRIVATE warnings)
 
 # redis.conf and its names; everything that reads a setting may use it.
 add_library(settings settings/settings.cc settings/settings_file.cc settings/settings_table.cc settings/settings_text.cc
-  settings/shared_setting.cc)
+  settings/proxy_settings.cc settings/shared_setting.cc)
 target_link_libraries(settings PUBLIC basics PRIVATE commands fmt::fmt)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.

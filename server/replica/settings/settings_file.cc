@@ -307,9 +307,12 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
       const bool whole = blank != std::string::npos && is_port(std::string_view(*canonical).substr(blank + 1));
       if (!whole && !canonical->empty()) return "wrong number of arguments, or an invalid master port";
     }
-    // Several save lines add up; the first replaces the default.
+    // Several save lines add up; the first replaces the default. So do nodes lines, but the first of them on the
+    // command line replaces those of the file.
+    const bool is_option = depth_ == 1 && line >= first_option_line_;
+    const bool adds_nodes = directive->name == "nodes" && !(is_option && seen_.insert("--nodes").second);
     const bool first = seen_.insert(std::string(directive->name)).second;
-    if (directive->type == Directive::Type::kSave && !first && !text.empty() && !canonical->empty()) {
+    if ((directive->type == Directive::Type::kSave || adds_nodes) && !first && !text.empty() && !canonical->empty()) {
       text += " " + *canonical;
     } else {
       text = *canonical;
@@ -465,6 +468,7 @@ Result<Settings> Settings::from_command_line(std::span<const std::string> argume
     if (!read) return unreadable("-", read.error());
     text += *read;
   }
+  file.set_first_option_line(static_cast<std::size_t>(std::ranges::count(text, '\n')) + 2);
   if (!options.empty()) text += "\n" + options;
   Status loaded = file.load_text(text);
   if (loaded) loaded = file.finish();

@@ -41,6 +41,9 @@ class SettingsFile {
   [[nodiscard]] Status load_files(const std::string& pattern);
   [[nodiscard]] static Result<std::string> read(const std::string& path);
 
+  // Says where the options of the command line begin in the text that is loaded next.
+  void set_first_option_line(std::size_t line) { first_option_line_ = line; }
+
   // What holds between directives once all are read.
   [[nodiscard]] Status finish();
 
@@ -55,6 +58,7 @@ class SettingsFile {
   std::string directory_;  // from which relative names count: the working directory until there is a `dir`
   std::set<std::string, std::less<>> seen_;
   int depth_ = 0;
+  std::size_t first_option_line_ = SIZE_MAX;
   std::size_t bytes_read_ = 0;
 };
 
