@@ -34,8 +34,8 @@ std::optional<std::string> unsafe_shutdown_reason(const NodeView& view) {
   const MemberView* const self = self_of(view);
   if (self == nullptr || !self->voter || (view.members.size() == 1 && !view.cluster_enabled)) return std::nullopt;
   const auto voters = std::ranges::count_if(view.members, &MemberView::voter);
-  const auto remaining =
-      std::ranges::count_if(view.members, [](const MemberView& one) { return one.voter && !one.self && one.link_up; });
+  const auto remaining = std::ranges::count_if(
+      view.members, [](const MemberView& one) { return one.voter && !one.self && one.link_up && !one.impaired; });
   if (2 * remaining > voters) return std::nullopt;
   return "the cluster would lose quorum, with only " + std::to_string(remaining) + " of " + std::to_string(voters) +
          " voters reachable";
@@ -46,6 +46,13 @@ bool may_shut_down(LocalContext& context, const ShutdownOptions& options) {
   const NodeView view = view_for(context);
   if (options.failover && !view.cluster_enabled && view.members.size() < 2) {
     context.reply.error("ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
+    return false;
+  }
+  // An application takes a standalone proxy for its own Redis, but each SHUTDOWN there reaches another leader.
+  const bool guards_quorum = context.session.on_standalone_link() && !options.force && !view.stopping &&
+                             std::ranges::count_if(view.members, &MemberView::voter) > 1;
+  if (const auto loss = guards_quorum ? unsafe_shutdown_reason(view) : std::nullopt) {
+    context.reply.error("ERR SHUTDOWN through a proxy is refused: " + *loss + ". Add FORCE to stop the leader anyway");
     return false;
   }
   const std::optional<std::string> reason = options.safe ? unsafe_shutdown_reason(view) : std::nullopt;

@@ -282,6 +282,9 @@ void Node::terminate(int exit_status) {
   stopping_since_us_ = now_.monotonic_us;
   redirects_until_us_ = group_.raft_leads() ? UINT64_MAX : 0;
   steer_proxy();
+  // The next leader must know at once that it cannot count on this node.
+  group_.set_stopping(true);
+  peers_.send_status(group_.status());
   transfer_leadership();
 }
 
