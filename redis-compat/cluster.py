@@ -418,6 +418,11 @@ class StandaloneProxy(Process):
             response = connection.getresponse()
             return response.status, response.read().decode()
 
+    def metrics(self):
+        """Returns the value of each series, by its name with its labels."""
+        samples = (line.rsplit(" ", 1) for line in self.get("/metrics")[1].splitlines() if not line.startswith("#"))
+        return {series: float(value) for series, value in samples}
+
     def log_tails(self):
         return f"--- proxy on port {self.port}\n{self.log_tail()}"
 

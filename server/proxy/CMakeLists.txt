@@ -1,19 +1,22 @@
 # The proxy without sockets and clocks. The simulator runs it too.
 add_library(proxy_core
-  leader_connection.cc proxy.cc proxy_client.cc
+  leader_connection.cc proxy.cc proxy_client.cc upstream.cc
   client/connection_state.cc client/connection_state_shards.cc client/handshake.cc client/proxied_connection.cc
-  client/proxied_connection_failover.cc client/reply_matcher.cc client/request_kinds.cc client/write_session.cc
-  legacy/id_resends.cc legacy/write_ids.cc
+  client/proxied_connection_failover.cc client/proxied_connection_shards.cc client/reply_matcher.cc
+  client/request_kinds.cc client/write_session.cc
+  legacy/dialect.cc legacy/id_resends.cc legacy/write_ids.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
+  memory/client_memory.cc memory/message_turns.cc
   routing/every_leader_request.cc routing/ordered_replies.cc routing/pipeline_batch.cc routing/request_groups.cc
   routing/request_router.cc routing/script_texts.cc routing/shard_connections.cc routing/shard_directory.cc
-  watch/leader_watch.cc watch/node_query.cc)
-target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex resp)
+  watch/leader_watch.cc watch/member_checks.cc watch/node_query.cc watch/shard_log.cc)
+target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy_protocol resp)
 
 # The proxy port: its thread, its listeners and its sockets.
 add_library(proxy proxy_port.cc socket_host.cc)
 target_link_libraries(proxy PUBLIC proxy_core net_transport node_link)
 
 # `redraft-server proxy`: the same port in a process without a node.
-add_library(standalone_proxy standalone/options.cc standalone/probes.cc standalone/standalone.cc)
+add_library(standalone_proxy standalone/options.cc standalone/probes.cc standalone/process_report.cc
+  standalone/standalone.cc)
 target_link_libraries(standalone_proxy PUBLIC proxy net http)

@@ -6,9 +6,12 @@
 #include <memory>
 #include <string>
 
+#include "base/result.h"
 #include "server/multiplex/byte_stream.h"
 
 namespace redraft::proxy {
+
+enum class LogLevel : std::uint8_t { kVerbose, kNotice, kWarning };
 
 // What a proxy needs of its process. ProxyPort implements it with libuv, and the simulator with virtual time.
 class Host {
@@ -22,6 +25,11 @@ class Host {
   class Attempt {
    public:
     virtual ~Attempt() = default;
+    // Returns the system's reason if the attempt has failed.
+    [[nodiscard]] virtual std::string error() const { return "no route to host"; }
+    // Says that the node has not answered as it should, so that the next attempt begins with another address of its
+    // name.
+    virtual void avoid_address() {}
   };
   // Gets null if the attempt has failed. It may destroy the Attempt.
   using Connected = std::function<void(std::unique_ptr<multiplex::Socket>)>;
@@ -31,15 +39,18 @@ class Host {
   [[nodiscard]] virtual Settings settings() const = 0;
   // Returns the monotonic time of this event loop iteration.
   [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
+  // Reads the monotonic clock.
+  [[nodiscard]] virtual std::uint64_t now_us() const = 0;
   [[nodiscard]] virtual std::uint64_t wall_ms() const = 0;
   [[nodiscard]] virtual std::uint64_t random_number() = 0;
-  // Returns the memory that the machine has left for clients. With `is_fresh` false, the last result will do.
-  [[nodiscard]] virtual std::uint64_t free_memory(bool is_fresh) = 0;
-  virtual void warn(const std::string& line) = 0;
+  // Returns the memory that the process has left for clients.
+  [[nodiscard]] virtual std::uint64_t free_memory() = 0;
+  virtual void log(LogLevel level, const std::string& line) = 0;
 
-  // These return null if they fail at once. `address` is host:port, and `connected` is called from the event loop.
+  // Returns null if it fails.
   [[nodiscard]] virtual std::unique_ptr<multiplex::Socket> connect_to_own_node() = 0;
-  [[nodiscard]] virtual std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) = 0;
+  // `address` is host:port, and `connected` is called from the event loop.
+  [[nodiscard]] virtual Result<std::unique_ptr<Attempt>> connect(const std::string& address, Connected connected) = 0;
 };
 
 }  // namespace redraft::proxy

@@ -49,22 +49,18 @@ void LeaderConnection::on_data(std::string_view bytes) {
   trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   try {
-    // One read of a link can end thousands of handshakes or requests, and each of those copies some state.
-    if (upstream_.lacks_memory && !upstream_.may_serve(proxied_.held())) {
-      leader_->read(false);
-      return client_.give_up(Upstream::kLacksMemory);
-    }
+    if (upstream_.memory.is_short() && !client_.count_memory()) return leader_->read(false);
     proxied_.set_client_unread(client_.unread());
-    proxied_.set_lacks_memory(upstream_.lacks_memory);
     proxied_.from_leader(bytes);
   } catch (const std::exception& error) {
     leader_->read(false);
-    return client_.give_up(error.what());
+    return client_.close_now(error);
   }
   if (!reads()) leader_->read(false);
 }
 
 bool LeaderConnection::reads() const {
+  if (proxied_.collects_long_reply() && !client_.may_collect(proxied_)) return false;
   return !client_.unread() || proxied_.awaits_stored_reply();
 }
 
@@ -85,15 +81,18 @@ void LeaderConnection::follow_leader() {
   }
   if (proxied_.open()) {
     redirects_ = 0;
-    mismatch_.clear();
+    if (!failure_.reason.empty()) failure_ = {};
   }
-  if (proxied_.over()) disconnect();
+  if (proxied_.is_abandoned_by(proxied_.client()) && proxied_.open()) proxied_.client().close(CloseReason::kAbandoned);
+  if (proxied_.client().closing()) disconnect();
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
   dial_.finish();
   if (const std::optional<LinkProof>& proof = proxied_.handshake().proof(); proof && !proof->mismatch().empty()) {
     upstream_.links.credentials().note_mismatch(*proof, dial_.address());
-    return note_mismatch(proof->mismatch());
+    return note_failure({.reason = "it " + std::string(proof->mismatch()),
+                         .kind = Link::Failure::Kind::kRefused,
+                         .mismatch = proof->mismatch()});
   }
   // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || !asks_own_node());
@@ -102,7 +101,12 @@ void LeaderConnection::follow_leader() {
 
 void LeaderConnection::exchange() {
   dial_.hurry();
+  if (const Link::Failure* const failure = dial_.failure()) note_failure(*failure);
+  const bool is_lost = upstream_.is_standalone() && !upstream_.trouble.reason.empty() && !known_leader();
+  if (leader_ == nullptr && (dial_.failure() != nullptr || is_lost)) proxied_.note_cut_off();
+  if (proxied_.is_throttled()) proxied_.send_requests();
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
+  upstream_.statistics.count(ErrorCause::kInDoubt, proxied_.take_doubts());
 }
 
 void LeaderConnection::update_stream() {
@@ -142,6 +146,7 @@ void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> strea
   leader_ = std::move(stream);
   leader_->set_owner(*this);
   end_.reset();
+  if (!proof && dial_.address() == failed_address_) failure_ = {};
   trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
@@ -151,21 +156,21 @@ void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> strea
 
 // A new client gets the error that a connection of its own would have got. The others wait for the next attempt.
 void LeaderConnection::on_failure(const Link::Failure& failure) {
-  if (!failure.mismatch.empty()) note_mismatch(failure.mismatch);
-  if (failure.rejection.empty() || proxied_.handshake().term() != 0 || proxied_.over()) return;
+  note_failure(failure);
+  if (failure.rejection.empty() || proxied_.handshake().term() != 0 || proxied_.client().closing()) return;
   proxied_.connected();
   proxied_.from_leader(failure.rejection);
   client_.schedule();
 }
 
-// `advance` tries again, because the shard may elect a leader at another address.
-void LeaderConnection::note_mismatch(std::string_view reason) {
-  mismatch_ = "The shard is down, and the node at its address " + std::string(reason);
+void LeaderConnection::note_failure(const Link::Failure& failure) {
+  failure_ = failure;
+  failed_address_ = dial_.address();
 }
 
 void LeaderConnection::advance(std::uint64_t now_ms) {
   const std::uint64_t elapsed_ms = now_ms - std::exchange(now_ms_, now_ms);
-  if (proxied_.over()) return;
+  if (proxied_.client().closing()) return;
   proxied_.set_time(now_ms);
   proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
   proxied_.send_requests();
@@ -176,6 +181,7 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   // redirect has led to its public address. It keeps the last leader of another shard when that shard has none.
   const bool at_leader = !proxied_.open() && (leader_ != nullptr || dial_.reaches_node()) && is_at_known_leader();
   if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
+  if (leader_ != nullptr && !end_ && !reads() && !client_.unread()) leader_->report_queued();
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
   const bool is_due = !dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms;
@@ -189,14 +195,37 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   if (proxied_.awaits_outcome() && now_ms <= leaderless_ms_ + kElectionsAwaited * upstream_.election_timeout_ms) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
-  if (!awaits_attempt_) give_up();
+  if (!awaits_attempt_) refuse_waiting();
 }
 
-void LeaderConnection::give_up() {
-  if (!upstream_.trouble.empty()) return proxied_.give_up("The proxy cannot use " + upstream_.trouble);
-  if (!mismatch_.empty()) return proxied_.give_up(mismatch_);
-  if (const std::string& why = proxied_.handshake().waiting_reason(); !why.empty()) return proxied_.give_up(why);
-  proxied_.give_up(shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader");
+void LeaderConnection::refuse_waiting() {
+  const auto [cause, why] = explain_outage();
+  upstream_.statistics.count(cause, proxied_.refuse_waiting(why));
+}
+
+std::pair<ErrorCause, std::string> LeaderConnection::explain_outage() const {
+  const auto cause_of = [](const Link::Failure& failure) {
+    return failure.kind == Link::Failure::Kind::kRefused ? ErrorCause::kRefused : ErrorCause::kUnreachable;
+  };
+  if (!upstream_.trouble.reason.empty()) {
+    return {cause_of(upstream_.trouble), "The proxy cannot use " + upstream_.trouble.reason};
+  }
+  if (!failure_.mismatch.empty()) {
+    return {ErrorCause::kRefused, "The shard is down, and the node at its address " + std::string(failure_.mismatch)};
+  }
+  const std::string no_leader =
+      shard_ == kOwnShard ? "The cluster has no leader" : "The shard of the key has no leader";
+  // A proxy port is sent to the leader by its own node, which it can reach even if it cannot reach the leader.
+  const std::optional<KnownLeader> known = known_leader();
+  if (known && !known->is_own_node && known->address == failed_address_ && !failure_.reason.empty()) {
+    const std::string detail = " at " + known->address + ": " + failure_.reason;
+    // The last leader of another shard stays known after it has failed.
+    if (shard_ != kOwnShard)
+      return {cause_of(failure_), no_leader + " that the proxy can reach. The last one was" + detail};
+    return {cause_of(failure_), "The proxy cannot reach the leader" + detail};
+  }
+  const std::string& why = proxied_.handshake().down_reason();
+  return {ErrorCause::kNoLeader, why.empty() ? no_leader : why};
 }
 
 // Abandons the stream to a leader that has been replaced. A hung leader may keep sending heartbeats, so the proxy

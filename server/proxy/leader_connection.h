@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/proxy/client/proxied_connection.h"
 #include "server/proxy/link/dial.h"
@@ -21,7 +23,12 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
     virtual ~Client() = default;
     // Asks for a call of `follow_leader` and `exchange` at the end of this event loop iteration.
     virtual void schedule() = 0;
-    virtual void give_up(std::string_view why) = 0;
+    // Returns false if the client has been closed for lack of memory.
+    [[nodiscard]] virtual bool count_memory() = 0;
+    // Returns true if more of the connection's long, incomplete reply may be received now.
+    [[nodiscard]] virtual bool may_collect(const ProxiedConnection& connection) const = 0;
+    // Closes the client without writing its remaining output.
+    virtual void close_now(const std::exception& error) = 0;
     [[nodiscard]] virtual bool unread() const = 0;
   };
 
@@ -53,12 +60,13 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   [[nodiscard]] bool is_at_known_leader() const;
   [[nodiscard]] bool asks_own_node() const { return shard_ == kOwnShard && !upstream_.is_standalone(); }
   [[nodiscard]] bool has_newer_leader() const;
-  void give_up();
+  void refuse_waiting();
+  [[nodiscard]] std::pair<ErrorCause, std::string> explain_outage() const;
   [[nodiscard]] bool reads() const;
   void watch_leader();
   void abandon_silent_leader();
   void connect(const std::string& leader);
-  void note_mismatch(std::string_view reason);
+  void note_failure(const Link::Failure& failure);
 
   const ShardId shard_;
   Client& client_;
@@ -74,7 +82,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
-  std::string mismatch_;             // the error for clients while an unexpected node answers at the leader's address
+  Link::Failure failure_;            // the last one, until the client is served again
+  std::string failed_address_;
 };
 
 }  // namespace redraft::proxy

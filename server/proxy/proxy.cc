@@ -4,12 +4,11 @@
 #include <vector>
 
 namespace redraft::proxy {
-namespace {
 
-// The nodes need a moment to notice that the leader has failed, and that is no fault of the proxy.
-constexpr std::uint32_t kFailingTicksMax = 5;
-
-}  // namespace
+std::string report_value(std::string text) {
+  std::ranges::replace(text, ',', ';');
+  return text;
+}
 
 ProxyClient& Proxy::add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin) {
   auto client = std::make_unique<ProxyClient>(++last_number_, std::move(socket), std::move(origin), upstream_);
@@ -34,9 +33,12 @@ void Proxy::end_turn() {
     for (std::size_t i = 0; i < scheduled.size(); ++i) {
       ProxyClient& client = *scheduled[i];
       client.process();
-      if (client.done()) clients_.erase(client.number());
+      if (!client.done()) continue;
+      client.report_close();
+      clients_.erase(client.number());
     }
     scheduled.clear();
+    upstream_.memory.advance();
     upstream_.links.flush();
   } while (!scheduled.empty() || upstream_.links.has_work());
 }
@@ -44,51 +46,107 @@ void Proxy::end_turn() {
 void Proxy::follow_cluster() {
   const LeaderWatch::News news = watch_.step();
   for (const ShardId shard : news.replaced_shards) {
-    upstream_.host.warn(
+    upstream_.host.log(
+        LogLevel::kWarning,
         "The cluster or a shard has a new identity, as after a restore: closing the clients that used it");
     for (const auto& [number, client] : clients_) client->shard_replaced(shard);
   }
-  if (news.has_new_leader) advance_clients();
+  checks_.step();
+  if (!news.has_new_leader) return;
+  if (upstream_.leader) log_of(kOwnShard).note_leader(upstream_.leader->term, upstream_.leader->address);
+  for (const auto& [shard, leader] : upstream_.routes.others()) log_of(shard).note_leader(leader.term, leader.address);
+  advance_clients();
 }
 
 void Proxy::tick() {
-  if (upstream_.lacks_memory) upstream_.check_memory();
-  upstream_.links.advance(upstream_.election_timeout_ms, /*may_pause=*/watch_.is_idle());
+  upstream_.memory.tick();
+  upstream_.links.advance(upstream_.election_timeout_ms, /*may_pause=*/watch_.is_idle(),
+                          upstream_.memory.extra_credit_max());
   advance_clients();
+  if (upstream_.is_standalone()) upstream_.report = describe();
   watch_.tick();
-  const std::string error = keep_links_up();
-  failing_ticks_ = error.empty() ? 0 : failing_ticks_ + 1;
-  const std::string previous = std::exchange(error_, failing_ticks_ < kFailingTicksMax ? std::string() : error);
-  if (error_ != previous && !error_.empty()) {
-    upstream_.host.warn((upstream_.is_standalone() ? "The proxy " : "The proxy port ") + error_);
-  }
+  if (upstream_.is_standalone()) checks_.tick(watch_.is_idle());
+  check_leaders();
 }
 
 void Proxy::advance_clients() {
   for (const auto& [number, client] : clients_) client->advance(upstream_.host.now_ms());
 }
 
-// With an open link, the proxy can tell a busy leader from an unreachable one, and needs no free connection there.
-// Returns what keeps it from the leader.
-std::string Proxy::keep_links_up() {
+ShardLog& Proxy::log_of(ShardId shard) {
+  const char* const subject = upstream_.is_standalone() ? "The proxy" : "The proxy port";
+  const std::string of_shard = shard == kOwnShard ? "" : " of shard " + std::to_string(shard);
+  return logs_.try_emplace(shard, upstream_.host, subject, of_shard).first->second;
+}
+
+// A proxy port leaves the other shards to its node, which reports on them itself.
+void Proxy::check_leaders() {
+  log_of(kOwnShard).note_error(check_own_leader());
+  if (!upstream_.is_standalone()) return;
+  const auto& others = upstream_.routes.others();
+  std::erase_if(logs_, [&others](const auto& log) { return log.first != kOwnShard && !others.contains(log.first); });
+  for (const auto& [shard, leader] : others) {
+    const std::string error = keep_link_up(shard, leader.address);
+    log_of(shard).note_error(error.empty() && checks_.knows_no_leader(leader.address) ? "knows no leader" : error);
+  }
+}
+
+// Returns what keeps the proxy from the leader of its own shard.
+std::string Proxy::check_own_leader() {
   if (!upstream_.is_standalone()) upstream_.links.to(kOwnShard, "").keep_up();
   if (upstream_.is_standalone() && !upstream_.leader) {
-    return upstream_.trouble.empty() ? "knows no leader" : "cannot use " + upstream_.trouble;
+    return upstream_.trouble.reason.empty() ? "knows no leader" : "cannot use " + upstream_.trouble.reason;
   }
   if (!upstream_.leader || upstream_.leader->is_own_node) return {};
-  Link& link = upstream_.links.to(kOwnShard, upstream_.leader->address);
+  const std::string error = keep_link_up(kOwnShard, upstream_.leader->address);
+  // An idle link is paused, and does not notice a cut.
+  const auto unusable = checks_.unusable().find(upstream_.leader->address);
+  if (!error.empty() || unusable == checks_.unusable().end()) return error;
+  return "cannot reach the leader at " + unusable->first + ": " + unusable->second;
+}
+
+// With an open link, the proxy can tell a busy leader from an unreachable one, and needs no free connection there.
+std::string Proxy::keep_link_up(ShardId shard, const std::string& address) {
+  Link& link = upstream_.links.to(shard, address);
   link.keep_up();
   const std::string& reason = link.failure().reason;
-  return reason.empty() ? std::string() : "cannot reach the leader at " + upstream_.leader->address + ": " + reason;
+  return reason.empty() ? std::string() : "cannot reach the leader at " + address + ": " + reason;
+}
+
+std::string Proxy::outage() const {
+  const auto own = logs_.find(kOwnShard);
+  return own == logs_.end() ? std::string() : own->second.outage();
+}
+
+// The fields are those of INFO proxies (docs/reference/info.md#proxies).
+std::string Proxy::describe() const {
+  std::string text = process_ + (process_.empty() ? "" : ",") + "clients=" + std::to_string(clients_.size());
+  if (upstream_.memory_closed_ms != 0) {
+    text +=
+        ",memory_close_seconds_ago=" + std::to_string((upstream_.host.now_ms() - upstream_.memory_closed_ms) / 1000);
+  }
+  const auto failing = std::ranges::find_if(logs_, [](const auto& log) { return !log.second.outage().empty(); });
+  if (failing != logs_.end()) {
+    const std::string shard = failing->first == kOwnShard ? "" : " (shard " + std::to_string(failing->first) + ")";
+    text += ",error=" + report_value(failing->second.outage()) + shard;
+  }
+  if (checks_.unusable().empty()) return text;
+  const auto& [address, reason] = *checks_.unusable().begin();
+  return text + ",unreachable_nodes=" + std::to_string(checks_.unusable().size()) + ",unreachable_node=" + address +
+         ",unreachable_reason=" + report_value(reason);
 }
 
 Proxy::Report Proxy::report() const {
-  return {.error = error_,
+  const auto is_down = [](const auto& log) { return !log.second.outage().empty(); };
+  return {.error = outage(),
           .term = upstream_.leader ? upstream_.leader->term : 0,
           .answering_nodes = watch_.answering_nodes(),
           .clients = clients_.size(),
           .accepted_clients = last_number_,
-          .buffered_bytes = upstream_.held};
+          .buffered_bytes = upstream_.memory.held(),
+          .unreachable_nodes = checks_.unusable().size(),
+          .shards_in_outage = static_cast<std::size_t>(std::ranges::count_if(logs_, is_down)),
+          .statistics = upstream_.statistics};
 }
 
 }  // namespace redraft::proxy

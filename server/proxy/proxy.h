@@ -11,6 +11,8 @@
 #include "server/proxy/proxy_client.h"
 #include "server/proxy/upstream.h"
 #include "server/proxy/watch/leader_watch.h"
+#include "server/proxy/watch/member_checks.h"
+#include "server/proxy/watch/shard_log.h"
 
 namespace redraft::proxy {
 
@@ -27,6 +29,9 @@ class Proxy {
     std::size_t clients = 0;
     std::uint64_t accepted_clients = 0;
     std::size_t buffered_bytes = 0;
+    std::size_t unreachable_nodes = 0;  // that their peers reach
+    std::size_t shards_in_outage = 0;
+    Statistics statistics = {};
   };
 
   // A proxy with `nodes` is a standalone one. `unique` must be a random word.
@@ -36,6 +41,11 @@ class Proxy {
 
   ProxyClient& add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin);
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
+  // Returns false if no memory is left for another client.
+  [[nodiscard]] bool has_memory() const { return !upstream_.is_standalone() || !upstream_.memory.is_exhausted(); }
+  void note_refused(std::string_view peer, CloseReason reason) { upstream_.report_close(peer, reason); }
+  // Sets what a standalone proxy tells the nodes of its process, as "name=value,...".
+  void describe_process(std::string fields) { process_ = std::move(fields); }
   // Closes each client once the requests that have run are answered. After `grace_ms` no new request is sent.
   void dismiss_clients(std::uint64_t grace_ms, bool spares_main_port);
   // Keeps the clients whose requests are still being sent.
@@ -50,15 +60,24 @@ class Proxy {
  private:
   void advance_clients();
   void follow_cluster();
-  [[nodiscard]] std::string keep_links_up();
+  [[nodiscard]] ShardLog& log_of(ShardId shard);
+  void check_leaders();
+  [[nodiscard]] std::string check_own_leader();
+  [[nodiscard]] std::string keep_link_up(ShardId shard, const std::string& address);
+  [[nodiscard]] std::string outage() const;
+  [[nodiscard]] std::string describe() const;
 
   Upstream upstream_;
   LeaderWatch watch_;
+  MemberChecks checks_{upstream_, watch_.queries()};
+  std::map<ShardId, ShardLog> logs_;
+  std::string process_;
   // By number. They are destroyed before the links.
   std::map<std::uint64_t, std::unique_ptr<ProxyClient>> clients_;
   std::uint64_t last_number_ = 0;
-  std::uint32_t failing_ticks_ = 0;
-  std::string error_;
 };
+
+// Returns the text as a value for `describe_process`, which must have no comma.
+[[nodiscard]] std::string report_value(std::string text);
 
 }  // namespace redraft::proxy

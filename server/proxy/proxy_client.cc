@@ -2,18 +2,15 @@
 
 #include <algorithm>
 #include <exception>
+#include <new>
 #include <utility>
-
-#include "base/check.h"
 
 namespace redraft::proxy {
 namespace {
 
-// Limits on buffered requests. They are generous, because clients write pipelines of any length, and requests sent
-// before a disconnect must still run. Once all clients together hold more than kHeldMax, each gets only kUnansweredMin.
-constexpr std::size_t kHeldMax = std::size_t{64} << 20;
-constexpr std::size_t kUnansweredMax = std::size_t{16} << 20;
-constexpr std::size_t kUnansweredMin = std::size_t{1} << 20;
+constexpr std::uint64_t kIdleAfter_ms = 1000;
+constexpr std::size_t kUncountedInputMax = 4096;
+constexpr std::size_t kTurnBacklogMax = std::size_t{1} << 20;  // of a long request that waits for its leader
 constexpr std::uint64_t kStalledMax_ms = 5'000;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
@@ -29,14 +26,8 @@ ProxyClient::ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket
       began_ms_(upstream.host.now_ms()) {
   client_->set_owner(*this);
   own_.start();
-  ++upstream_.clients;
+  apply_limits();
   schedule();
-}
-
-ProxyClient::~ProxyClient() {
-  --upstream_.clients;
-  upstream_.held -= held_;
-  upstream_.unchecked_bytes += held_;
 }
 
 void ProxyClient::begin_with(std::string_view input, bool half_closed) {
@@ -48,22 +39,33 @@ void ProxyClient::begin_with(std::string_view input, bool half_closed) {
 
 void ProxyClient::on_data(std::string_view bytes) {
   schedule();
-  set_held(held_ + bytes.size());
-  if (done_ || stopped_) return;
+  if (done_ || side().stopped()) return;
   const std::uint64_t now_ms = upstream_.host.now_ms();
   own_.proxied().set_time(now_ms);
+  is_active_ = true;
   try {
     route_if_sharded();
+    if (!side().is_timing() && upstream_.is_standalone()) side().start_timing(upstream_.host.now_us());
     router_ ? router_->from_client(bytes, now_ms) : own_.proxied().from_client(bytes);
   } catch (const std::exception& error) {
-    return give_up(error.what());
+    return close_now(error);
   }
-  if (!takes_requests()) client_->read(false);
+  // Less than this changes no limit before the end of the event loop iteration, when all is counted.
+  const bool is_counted = bytes.size() <= kUncountedInputMax || count_memory();
+  if (!is_counted || !takes_requests()) client_->read(false);
+}
+
+// The client whose turn it is reads at full speed.
+std::size_t ProxyClient::read_size_max() const {
+  return memory_.requests().is_turn() ? SIZE_MAX : upstream_.memory.read_size_max();
 }
 
 void ProxyClient::on_end(multiplex::End end) {
   client_ended_ = true;
   client_gone_ = client_gone_ || end != multiplex::End::kFinished;
+  if (client_gone_ && side().input_ms() == 0) {
+    if (const std::string error = client_->tls_error(); !error.empty()) close_now(CloseReason::kTlsHandshake, error);
+  }
   schedule();
 }
 
@@ -76,10 +78,21 @@ void ProxyClient::on_written() {
   schedule();
 }
 
-// An exception while handling one client's data closes that client and does not end the process.
-void ProxyClient::give_up(std::string_view why) {
+void ProxyClient::close_now(CloseReason reason, std::string_view detail) {
   if (std::exchange(done_, true)) return;
-  upstream_.host.warn("Closing a client of the proxy port after an error: " + std::string(why));
+  if (!side().closing()) close_detail_ = detail;
+  side().close(reason);
+}
+
+// An exception while handling one client's data closes that client and does not end the process.
+void ProxyClient::close_now(const std::exception& error) {
+  const bool lacks_memory = dynamic_cast<const std::bad_alloc*>(&error) != nullptr;
+  close_now(lacks_memory ? CloseReason::kOutOfMemory : CloseReason::kInternalError, error.what());
+}
+
+void ProxyClient::report_close() const {
+  const CloseReason reason = side().close_reason().value_or(CloseReason::kInternalError);
+  upstream_.report_close(origin_.peer, reason, close_detail_);
 }
 
 // ---- Acting on the events
@@ -95,10 +108,10 @@ void ProxyClient::process() noexcept {
     follow_leaders(now_ms);
     if (is_dismissed() && stop_if_due(now_ms)) follow_leaders(now_ms);
     exchange();
-    done_ = done_ || (over() && (client_gone_ || (to_client().empty() && !is_writing())));
+    done_ = done_ || (side().closing() && (client_gone_ || (side().output().empty() && !is_writing())));
     if (done_) for_each_leader([](LeaderConnection& leader) { leader.disconnect(); });
   } catch (const std::exception& error) {
-    give_up(error.what());
+    close_now(error);
   }
 }
 
@@ -108,26 +121,27 @@ void ProxyClient::follow_leaders(std::uint64_t now_ms) {
 }
 
 bool ProxyClient::is_dismissed() const {
-  return stopped_ || (upstream_.dismissal && !(upstream_.dismissal->spares_main_port && origin_.at_main_port));
+  return side().stopped() || (upstream_.dismissal && !(upstream_.dismissal->spares_main_port && origin_.at_main_port));
 }
 
 // Some libraries resend a whole pipeline if a part of it is not answered, so a client gets time to become idle.
 bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
-  stopped_ = stopped_ || now_ms >= upstream_.dismissal->cutoff_ms ||
-             (router_ ? router_->is_between_requests() : own_.proxied().is_between_requests());
-  for_each_leader([this](LeaderConnection& leader) {
+  bool stops = side().stopped() || now_ms >= upstream_.dismissal->cutoff_ms ||
+               (router_ ? router_->is_between_requests() : own_.proxied().is_between_requests());
+  for_each_leader([&](LeaderConnection& leader) {
     ProxiedConnection& proxied = leader.proxied();
-    stopped_ = stopped_ || proxied.has_blocked();
+    stops = stops || proxied.has_blocked();
     // A router's connections continue, because it has already decided which requests run.
-    if (router_ ? proxied.has_blocked() || proxied.stopped() : stopped_) proxied.stop();
+    if (router_ ? proxied.has_blocked() || proxied.client().stopped() : stops) proxied.stop();
   });
-  if (stopped_ && router_) router_->stop();
-  if (stopped_) client_->linger();
-  return stopped_;
+  if (!stops) return false;
+  side().stop();
+  client_->linger();
+  return true;
 }
 
 void ProxyClient::route_if_sharded() {
-  if (!upstream_.routes.sharded() || router_ || stopped_ || !own_.proxied().can_hand_over()) return;
+  if (!upstream_.routes.sharded() || router_ || side().stopped() || !own_.proxied().can_hand_over()) return;
   Host& host = upstream_.host;
   const WriteIds ids(host.random_number(), host.wall_ms() - host.now_ms());
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
@@ -142,8 +156,9 @@ void ProxyClient::shard_replaced(ShardId shard) {
 }
 
 void ProxyClient::hang_up() {
-  if (router_ && !router_->half_closed()) router_->hang_up(upstream_.host.now_ms());
-  if (!router_ && !own_.proxied().half_closed()) own_.proxied().hang_up();
+  if (side().half_closed()) return;
+  if (router_) return side().hang_up(upstream_.host.now_ms());
+  own_.proxied().hang_up();
 }
 
 ProxiedConnection& ProxyClient::connect(ShardId shard) {
@@ -159,60 +174,95 @@ void ProxyClient::exchange() {
   for_each_leader([](LeaderConnection& leader) { leader.exchange(); });
   const bool was_unread = unread();
   if (client_gone_) {
-    to_client().clear();
+    side().output().clear();
   } else {
     const bool begins_write = !is_writing();
-    client_->write(to_client());
+    client_->write(side().output());
     if (begins_write) write_size_ = client_->unsent();
-    client_->read(takes_requests());
+  }
+  if (const std::optional<std::uint64_t> began_us = side().finish_timing()) {
+    upstream_.statistics.count_latency(upstream_.host.now_us() - *began_us);
   }
   if (was_unread && !unread()) schedule();
-  std::size_t held = client_->unsent() + (router_ ? router_->held() : 0);
-  for_each_leader([&](LeaderConnection& leader) {
-    leader.update_stream();
-    if (upstream_.lacks_memory) leader.proxied().free_empty_buffers();
-    held += leader.proxied().held();
-  });
-  if (upstream_.lacks_memory && to_client().empty()) to_client().shrink_to_fit();
-  set_held(held);
+  if (!count_memory()) return;
+  apply_limits();
+  if (!client_gone_) client_->read(takes_requests());
+  for_each_leader([](LeaderConnection& leader) { leader.update_stream(); });
 }
 
-void ProxyClient::set_held(std::size_t bytes) {
-  ensure(upstream_.held >= held_, "the sum of held bytes includes this client's share");
-  const std::size_t growth = bytes - std::min(bytes, held_);
-  upstream_.held += bytes - std::exchange(held_, bytes);
-  upstream_.note_change(growth);
-  if (!upstream_.lacks_memory) return;
-  const std::uint64_t bytes_max = client_->unsent() + std::max(upstream_.host.free_memory(false), kUnansweredMin);
-  if ((growth != 0 && bytes > bytes_max) || !upstream_.may_serve(bytes)) give_up(Upstream::kLacksMemory);
+// ---- Memory
+
+bool ProxyClient::count_memory() {
+  if (done_) return false;
+  const std::size_t kept = is_active_ ? upstream_.memory.idle_buffer_max() : 0;
+  MemoryUse use{.replies = client_->unsent()};
+  for_each_leader([&](LeaderConnection& leader) { leader.proxied().trim_and_count(kept, use); });
+  if (router_) router_->trim_and_count(kept, use);
+  // A client that does not read must not keep the others from their turns.
+  if (use.partial_replies != 0 && unread()) use.replies += std::exchange(use.partial_replies, 0);
+  if (memory_.set(use)) return true;
+  const bool awaits_reply = router_ ? router_->awaits_reply() : own_.proxied().awaits_reply();
+  if (use.partial_request != 0 && use.replies == 0 && !awaits_reply) {
+    std::string error = "-OOM The request does not fit into the memory of the proxy\r\n";
+    client_->write(error);
+    client_->linger();
+  }
+  close_now(CloseReason::kOutOfMemory);
+  return false;
+}
+
+void ProxyClient::apply_limits() {
+  const ProxiedConnection::Limits limits{.whole_reply_max = upstream_.memory.whole_reply_max(),
+                                         .forwards_long_request = memory_.requests().is_turn(),
+                                         .sends_in_steps = upstream_.memory.is_short()};
+  if (router_) router_->set_forwards_long_request(limits.forwards_long_request);
+  for_each_leader([&](LeaderConnection& leader) {
+    leader.proxied().set_limits(limits);
+    if (limits.forwards_long_request) leader.exchange();
+  });
+}
+
+bool ProxyClient::may_collect(const ProxiedConnection& connection) const {
+  return memory_.replies().may_grow() || (upstream_.memory.passes_replies() && connection.can_pass_reply());
 }
 
 // Unread replies are tolerated up to the size of the client's requests, but only while the machine has memory.
 bool ProxyClient::unread() const {
-  if (upstream_.lacks_memory && is_writing()) return true;
+  if (upstream_.memory.is_short() && is_writing()) return true;
+  if (side().output().size() <= ClientSide::kUnreadMax) return false;
   // A node that lacks memory closes stalled clients, so it must see progress during a long write. Reading at half of
   // the client's rate makes the next write shorter.
   const std::size_t tolerated = (write_size_ - std::min(write_size_, client_->unsent())) / 2;
-  return router_ ? router_->unread(tolerated) : own_.proxied().unread(tolerated);
+  return side().unread(tolerated);
 }
 
 bool ProxyClient::takes_requests() const {
-  const std::size_t unanswered_max =
-      upstream_.held > kHeldMax || upstream_.lacks_memory ? kUnansweredMin : kUnansweredMax;
   if (client_ended_) return false;
-  if (stopped_ || over()) return stopped_;  // a client may read its replies only after writing its whole pipeline
-  return !(router_ ? router_->full(unanswered_max) : own_.proxied().full(unanswered_max, upstream_.leader.has_value()));
+  // A client may read its replies only after writing its whole pipeline.
+  if (side().stopped() || side().closing()) return side().stopped();
+  if (!memory_.requests().may_grow()) return false;
+  const std::size_t bytes_max = memory_.requests().is_turn() ? kTurnBacklogMax : upstream_.memory.unanswered_max();
+  return !(router_ ? router_->full(bytes_max) : own_.proxied().full(bytes_max, upstream_.leader.has_value()));
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {
   schedule();
-  if (client_->in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms) done_ = true;
-  // A client that writes its whole pipeline before it reads would wait for ever. One that has stopped reading keeps
-  // memory for which the node's writes may be waiting.
+  if (client_->in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms)
+    close_now(CloseReason::kTlsHandshake, "timeout");
+  check_for_stall(now_ms);
+  if (now_ms > side().input_ms() + kIdleAfter_ms && std::exchange(is_active_, false)) client_->shrink_buffers();
+  if (!done_ && !side().closing()) for_each_leader([now_ms](LeaderConnection& leader) { leader.advance(now_ms); });
+}
+
+// A client that writes its whole pipeline before it reads would wait for ever. One that has stopped reading, or has
+// stopped in the middle of a long request, keeps memory for which others are waiting.
+void ProxyClient::check_for_stall(std::uint64_t now_ms) {
   const bool reads = std::exchange(last_unsent_, client_->unsent()) != client_->unsent();
-  if (!upstream_.lacks_memory || !is_writing() || (takes_requests() && reads)) unstalled_ms_ = now_ms;
-  if (now_ms > unstalled_ms_ + kStalledMax_ms) give_up("it does not read its replies, and this node lacks memory");
-  if (!done_ && !over()) for_each_leader([now_ms](LeaderConnection& leader) { leader.advance(now_ms); });
+  if (!upstream_.memory.is_short() || !is_writing() || (takes_requests() && reads)) unstalled_ms_ = now_ms;
+  if (!memory_.requests().is_turn() || !upstream_.memory.any_request_waits() || !takes_requests())
+    receiving_ms_ = now_ms;
+  const std::uint64_t progress_ms = std::min(unstalled_ms_, std::max(receiving_ms_, side().input_ms()));
+  if (now_ms > progress_ms + kStalledMax_ms) close_now(CloseReason::kStalled);
 }
 
 }  // namespace redraft::proxy

@@ -18,7 +18,6 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
                           private ShardConnections::Sockets {
  public:
   ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin, Upstream& upstream);
-  ~ProxyClient() override;
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
@@ -34,14 +33,19 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool is_leaving() const { return is_dismissed() && !own_.proxied().awaits_shutdown(); }
   // Returns true if this object may be destroyed.
   [[nodiscard]] bool done() const { return done_ && !scheduled_; }
+  // Counts and logs why the client is closed. Requires `done`.
+  void report_close() const;
 
  private:
   void on_data(std::string_view bytes) override;
   void on_end(multiplex::End end) override;
   void on_written() override;
+  [[nodiscard]] std::size_t read_size_max() const override;
 
   void schedule() override;
-  void give_up(std::string_view why) override;
+  [[nodiscard]] bool count_memory() override;
+  [[nodiscard]] bool may_collect(const ProxiedConnection& connection) const override;
+  void close_now(const std::exception& error) override;
   [[nodiscard]] bool unread() const override;
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
@@ -58,10 +62,12 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void route_if_sharded();
   void hang_up();
   void exchange();
-  void set_held(std::size_t bytes);
+  void apply_limits();
+  void close_now(CloseReason reason, std::string_view detail = {});
+  void check_for_stall(std::uint64_t now_ms);
   [[nodiscard]] bool takes_requests() const;
-  [[nodiscard]] bool over() const { return router_ ? router_->over() : own_.proxied().over(); }
-  [[nodiscard]] std::string& to_client() { return router_ ? router_->to_client() : own_.proxied().to_client(); }
+  [[nodiscard]] ClientSide& side() { return router_ ? router_->client() : own_.proxied().client(); }
+  [[nodiscard]] const ClientSide& side() const { return router_ ? router_->client() : own_.proxied().client(); }
 
   const std::uint64_t number_;
   Upstream& upstream_;
@@ -70,16 +76,18 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   LeaderConnection own_;
   std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;
-  std::size_t held_ = 0;        // this client's share of upstream_.held
+  ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};
   std::size_t write_size_ = 0;  // the unsent bytes when the present write began
   std::size_t last_unsent_ = 0;
   std::uint64_t unstalled_ms_ = 0;
   std::uint64_t began_ms_ = 0;
+  std::uint64_t receiving_ms_ = 0;  // the last time at which the client could not be expected to send
+  std::string close_detail_;
   bool scheduled_ = false;
   bool client_ended_ = false;  // the client will send no more input
   bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
-  bool stopped_ = false;       // no further request is sent, and the client's input is discarded
   bool done_ = false;
+  bool is_active_ = false;  // the client has sent something since the last tick
 };
 
 }  // namespace redraft::proxy

@@ -54,6 +54,7 @@ class ProxyPort::Thread {
   [[nodiscard]] bool clients_are_leaving() const;
   void take(std::unique_ptr<net::PassedClient> client);
   [[nodiscard]] Report report() const;
+  void describe_process(std::string fields);
 
  private:
   struct ModeChange {
@@ -66,8 +67,9 @@ class ProxyPort::Thread {
   void accept(UniqueFd fd, bool by_tls);
   void accept_here(UniqueFd fd);
   void accept_passed();
-  [[nodiscard]] bool admit(const UniqueFd& fd, bool by_tls) const;
-  [[nodiscard]] bool at_limit() const;
+  [[nodiscard]] bool admit(const UniqueFd& fd, bool by_tls);
+  [[nodiscard]] std::size_t clients_max() const;
+  [[nodiscard]] bool at_limit() const { return proxy_.client_count() >= clients_max(); }
   ProxyClient& add(UniqueFd fd, ClientOrigin origin, std::unique_ptr<net::tls::Codec> codec);
   void tick();
   void end_turn();
@@ -81,8 +83,9 @@ class ProxyPort::Thread {
   replica::ProxyMode mode_ = replica::ProxyMode::kServing;
   std::string listen_error_;  // why the listeners could not be opened again
 
-  mutable std::mutex mutex_;  // guards the next four members
-  Report report_{{}, net::read_monotonic_us()};
+  mutable std::mutex mutex_;  // guards the next five members
+  Report report_{{}, net::read_monotonic_us(), clients_max()};
+  std::optional<std::string> description_;
   std::vector<std::unique_ptr<net::PassedClient>> passed_;
   std::optional<ModeChange> mode_change_;
   bool clients_are_leaving_ = false;
@@ -158,16 +161,20 @@ bool ProxyPort::Thread::start() {
   return true;
 }
 
-bool ProxyPort::Thread::at_limit() const {
-  return proxy_.client_count() >= std::min<std::size_t>(clients_max_, settings_.get().maxclients);
+std::size_t ProxyPort::Thread::clients_max() const {
+  return std::min<std::size_t>(clients_max_, settings_.get().maxclients);
 }
 
 // Returns false if the client has been refused.
-bool ProxyPort::Thread::admit(const UniqueFd& fd, bool by_tls) const {
+bool ProxyPort::Thread::admit(const UniqueFd& fd, bool by_tls) {
   if (!fd.valid()) return false;
-  if (!at_limit() && !net::descriptors_are_scarce(fd.get())) return true;
-  constexpr std::string_view kRefusal = "-ERR max number of clients reached\r\n";
-  if (!by_tls) static_cast<void>(send(fd.get(), kRefusal.data(), kRefusal.size(), MSG_NOSIGNAL));
+  const bool is_full = at_limit() || net::descriptors_are_scarce(fd.get());
+  if (!is_full && proxy_.has_memory()) return true;
+  const std::string refusal = is_full ? '-' + std::string(text_of(protocol::Refusal::kMaxClients)) + "\r\n"
+                                      : "-OOM The proxy has no memory left for another client\r\n";
+  if (!by_tls) static_cast<void>(send(fd.get(), refusal.data(), refusal.size(), MSG_NOSIGNAL));
+  proxy_.note_refused(origin_of(fd.get()).value_or(ClientOrigin{}).peer,
+                      is_full ? CloseReason::kMaxClients : CloseReason::kOutOfMemory);
   return false;
 }
 
@@ -235,7 +242,7 @@ void ProxyPort::Thread::change_mode() {
   }
   proxy_.cancel_dismissal();
   if (const Status listening = listen(); !listening.ok()) {
-    host_.warn(listening.error().message);
+    host_.log(LogLevel::kWarning, listening.error().message);
     listen_error_ = "could not be opened again";
   }
 }
@@ -254,11 +261,19 @@ void ProxyPort::Thread::end_turn() {
 }
 
 void ProxyPort::Thread::tick() {
+  std::unique_lock lock(mutex_);
+  if (description_) proxy_.describe_process(*std::exchange(description_, std::nullopt));
+  lock.unlock();
   proxy_.tick();
-  const std::lock_guard lock(mutex_);
-  report_ = {proxy_.report(), net::read_monotonic_us()};
+  lock.lock();
+  report_ = {proxy_.report(), net::read_monotonic_us(), clients_max()};
   if (at_limit()) report_.error = "has reached maxclients";
   if (!listen_error_.empty()) report_.error = listen_error_;
+}
+
+void ProxyPort::Thread::describe_process(std::string fields) {
+  const std::lock_guard lock(mutex_);
+  description_ = std::move(fields);
 }
 
 ProxyPort::Report ProxyPort::Thread::report() const {
@@ -288,6 +303,10 @@ bool ProxyPort::clients_are_leaving() const {
 
 void ProxyPort::take(std::unique_ptr<net::PassedClient> client) {
   thread_->take(std::move(client));
+}
+
+void ProxyPort::describe_process(std::string fields) {
+  thread_->describe_process(std::move(fields));
 }
 
 ProxyPort::Report ProxyPort::report() const {

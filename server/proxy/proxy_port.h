@@ -45,8 +45,11 @@ class ProxyPort {
   [[nodiscard]] bool clients_are_leaving() const;
   // Takes over a client of the main port.
   void take(std::unique_ptr<net::PassedClient> client);
+  // Has the same meaning as in Proxy.
+  void describe_process(std::string fields);
   struct Report : Proxy::Report {
-    std::uint64_t time_us = 0;  // of the port's last tick, on the monotonic clock
+    std::uint64_t time_us = 0;    // of the port's last tick, on the monotonic clock
+    std::size_t clients_max = 0;  // maxclients, or what the limit on open files allows
   };
   // Its `error` says why a new client would not be served.
   [[nodiscard]] Report report() const;

@@ -17,10 +17,26 @@ namespace {
 constexpr std::uint32_t kNodeKeepalive_s = 30;
 constexpr std::uint64_t kLookupEvery_ms = 1000;
 
-struct SocketAttempt final : Host::Attempt {
-  SocketAttempt(uv_loop_t* loop, net::Connector::Done done) : connector(loop, std::move(done)) {}
+class SocketAttempt final : public Host::Attempt {
+ public:
+  // `done` gets null if the attempt has failed, and may destroy it.
+  SocketAttempt(uv_loop_t* loop, net::LastAddress& last, std::function<void(net::UniqueStream)> done)
+      : last_(last), connector_(loop, [this, done = std::move(done)](int status, net::UniqueStream socket) {
+          status_ = status;
+          if (status == 0) last_ = {connector_.address(), true};
+          done(std::move(socket));
+        }) {}
 
-  net::Connector connector;
+  [[nodiscard]] int start(net::Addresses addresses) { return connector_.start(std::move(addresses)); }
+  [[nodiscard]] std::string error() const override {
+    return status_ != 0 ? uv_strerror(status_) : "the proxy is out of file descriptors or memory";
+  }
+  void avoid_address() override { last_ = {connector_.address(), false}; }
+
+ private:
+  net::LastAddress& last_;
+  int status_ = 0;
+  net::Connector connector_;
 };
 
 sockaddr_storage with_port(sockaddr_storage address, std::uint16_t port) {
@@ -44,16 +60,19 @@ std::uint64_t SocketHost::random_number() {
   return net::random_seed();
 }
 
-std::uint64_t SocketHost::free_memory(bool is_fresh) {
-  if (is_fresh || !free_memory_) {
-    const replica::local::ProcessView process = net::read_process_view();
-    const std::uint64_t free = std::min(process.free_bytes(), process.mappable_bytes);
-    free_memory_ = free - std::min(free, process.reserve_bytes() / 4);
-  }
-  return *free_memory_;
+std::uint64_t SocketHost::now_us() const {
+  return net::read_monotonic_us();
 }
 
-void SocketHost::warn(const std::string& line) {
+std::uint64_t SocketHost::free_memory() {
+  const replica::local::ProcessView process = net::read_process_view();
+  const std::uint64_t free = std::min(process.free_bytes(), process.mappable_bytes);
+  return free - std::min(free, process.reserve_bytes() / 4);
+}
+
+void SocketHost::log(LogLevel level, const std::string& line) {
+  if (level == LogLevel::kVerbose) return say::verbose("{}", line);
+  if (level == LogLevel::kNotice) return say::notice("{}", line);
   say::warning("{}", line);
 }
 
@@ -62,27 +81,32 @@ std::unique_ptr<multiplex::Socket> SocketHost::connect_to_own_node() {
   return fd.valid() ? make_socket(std::move(fd), nullptr) : nullptr;
 }
 
-std::unique_ptr<Host::Attempt> SocketHost::connect(const std::string& address, Connected connected) {
+Result<std::unique_ptr<Host::Attempt>> SocketHost::connect(const std::string& address, Connected connected) {
   const std::size_t colon = address.rfind(':');
   const std::string host = address.substr(0, colon);
   const auto port = static_cast<std::uint16_t>(resp::parse_int64(address.substr(colon + 1)).value_or(0));
-  net::Addresses addresses = addresses_of(host, port);
+  Name& name = names_[{host, port}];
+  net::Addresses addresses = addresses_of(name, host, port);
+  if (addresses.empty()) return Error{ErrorCode::kNotFound, name.lookup_error};
+  name.last.put_in_order(addresses);
   auto attempt = std::make_unique<SocketAttempt>(
-      loop_, [this, host, connected = std::move(connected)](int status, net::UniqueStream socket) {
-        connected(status == 0 ? adopt(std::move(socket), host) : nullptr);
+      loop_, name.last, [this, host, connected = std::move(connected)](net::UniqueStream socket) {
+        connected(socket != nullptr ? adopt(std::move(socket), host) : nullptr);
       });
-  if (addresses.empty() || attempt->connector.start(std::move(addresses)) != 0) return nullptr;
-  return attempt;
+  if (const int status = attempt->start(std::move(addresses)); status != 0) {
+    return Error{ErrorCode::kIo, uv_strerror(status)};
+  }
+  return std::unique_ptr<Attempt>(std::move(attempt));
 }
 
 // No attempt waits for a name server. The address at which this node reaches the host as a peer comes first, and then
 // those of the last lookup. A new lookup runs meanwhile, for later attempts.
-net::Addresses SocketHost::addresses_of(const std::string& host, std::uint16_t port) {
+net::Addresses SocketHost::addresses_of(Name& name, const std::string& host, std::uint16_t port) {
   if (const auto numeric = net::numeric_address(host, port)) return {*numeric};
-  Name& name = names_[{host, port}];
   if (!name.lookup && now_ms() >= name.next_lookup_ms) {
     name.next_lookup_ms = now_ms() + kLookupEvery_ms;
-    name.lookup.emplace(loop_, host, port, [&name](net::Addresses found, const std::string&) {
+    name.lookup.emplace(loop_, host, port, [&name](net::Addresses found, const std::string& error) {
+      if (found.empty()) name.lookup_error = "its host name cannot be resolved: " + error;
       if (!found.empty()) name.found = std::move(found);
       name.lookup.reset();
     });

@@ -31,21 +31,24 @@ class SocketHost final : public Host {
 
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }
+  [[nodiscard]] std::uint64_t now_us() const override;
   [[nodiscard]] std::uint64_t wall_ms() const override;
   [[nodiscard]] std::uint64_t random_number() override;
-  [[nodiscard]] std::uint64_t free_memory(bool is_fresh) override;
-  void warn(const std::string& line) override;
+  [[nodiscard]] std::uint64_t free_memory() override;
+  void log(LogLevel level, const std::string& line) override;
   [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override;
-  [[nodiscard]] std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) override;
+  [[nodiscard]] Result<std::unique_ptr<Attempt>> connect(const std::string& address, Connected connected) override;
 
  private:
   struct Name {
     net::Addresses found;  // by the last lookup that has succeeded
     std::optional<net::NameLookup> lookup;
     std::uint64_t next_lookup_ms = 0;
+    std::string lookup_error = "its host name is being resolved";
+    net::LastAddress last;
   };
 
-  [[nodiscard]] net::Addresses addresses_of(const std::string& host, std::uint16_t port);
+  [[nodiscard]] net::Addresses addresses_of(Name& name, const std::string& host, std::uint16_t port);
   [[nodiscard]] std::unique_ptr<multiplex::Socket> adopt(net::UniqueStream socket, const std::string& host);
 
   uv_loop_t* loop_;
@@ -53,7 +56,6 @@ class SocketHost final : public Host {
   const std::string node_;
   net::SocketGroup sockets_;
   std::map<std::pair<std::string, std::uint16_t>, Name> names_;
-  std::optional<std::uint64_t> free_memory_;
 };
 
 }  // namespace redraft::proxy

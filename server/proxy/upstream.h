@@ -1,7 +1,5 @@
 #pragma once
 
-#include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -10,7 +8,9 @@
 
 #include "server/proxy/host.h"
 #include "server/proxy/link/links.h"
+#include "server/proxy/memory/client_memory.h"
 #include "server/proxy/routing/shard_directory.h"
+#include "server/proxy/statistics.h"
 
 namespace redraft::proxy {
 
@@ -42,7 +42,8 @@ struct Upstream {
   std::optional<KnownLeader> leader = {};  // unset while no leader is known
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   Demand demand = Demand::kIdle;  // the highest of any client since the last tick
-  std::string trouble = {};       // why no node of a standalone proxy answers, as "the node at ...: reason"
+  // Why no node of a standalone proxy answers. The reason reads "the node at ...: reason", and is empty if one does.
+  Link::Failure trouble = {};
   std::uint64_t election_timeout_ms = 0;
   ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration
@@ -54,35 +55,15 @@ struct Upstream {
   };
   std::optional<Dismissal> dismissal = {};
 
-  std::size_t clients = 0;
-  std::size_t held = 0;             // bytes buffered by all clients
-  std::size_t unchecked_bytes = 0;  // by which their buffers have changed since `lacks_memory` was determined
-  bool lacks_memory = false;
+  ClientMemory memory{host, /*shares_process=*/!is_standalone()};
+  Statistics statistics = {};
+  std::uint64_t memory_closed_ms = 0;  // when a client was last closed for lack of memory, or 0
+  std::uint64_t close_warned_ms = 0;
+  std::string report = {};  // what a standalone proxy tells the nodes of itself
 
   [[nodiscard]] bool is_standalone() const { return links.credentials().is_standalone(); }
-
-  static constexpr std::size_t kBytesPerCheck = std::size_t{4} << 20;
-  static constexpr std::size_t kHarmlessBytes = 4096;  // per client
-  static constexpr std::string_view kLacksMemory = "its buffers exceed the free memory";
-  void check_memory() {
-    unchecked_bytes = 0;
-    // A buffer is copied when it grows and when it is passed on. Each client also keeps some empty ones.
-    lacks_memory = held + clients * kHarmlessBytes >= host.free_memory(true) / 4;
-  }
-  void note_change(std::size_t bytes) {
-    unchecked_bytes += bytes;
-    if (unchecked_bytes >= (lacks_memory ? kBytesPerCheck / 8 : kBytesPerCheck)) check_memory();
-  }
-  // Call it while memory is lacking, before each step for a client that holds `bytes`. Returns false if no memory is
-  // left, and that client is among the causes.
-  [[nodiscard]] bool may_serve(std::size_t bytes) {
-    constexpr std::size_t kCopiedPerStep = std::size_t{32} << 10;
-    constexpr std::size_t kManyClients = 256;  // their names and subscriptions matter, which `held` does not count
-    if (bytes <= kHarmlessBytes) return true;
-    note_change(std::min(bytes, kCopiedPerStep));
-    const bool is_cause = (held > kBytesPerCheck || clients > kManyClients) && bytes >= held / clients / 2;
-    return !is_cause || host.free_memory(false) != 0;
-  }
+  // Counts and logs the end of a client's connection. `peer` is its address, and `detail` may be empty.
+  void report_close(std::string_view peer, CloseReason reason, std::string_view detail = {});
 };
 
 }  // namespace redraft::proxy

@@ -27,7 +27,7 @@ add_library(state
   state/shards/map_records.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc state/shards/part_runner.cc
   state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc
   state/shards/split_replies.cc state/undo_log.cc state/shards/undoable_scripts.cc)
-target_link_libraries(state PUBLIC settings commands store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
+target_link_libraries(state PUBLIC settings commands proxy_protocol store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)
 
 # The data directory.
 add_library(disk

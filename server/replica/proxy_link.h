@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/proxy_protocol/ids.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
@@ -17,28 +18,10 @@ namespace redraft::replica {
 
 // The address of a connection from this process's proxy port, until the proxy has named its client's address.
 inline constexpr std::string_view kProxySocketAddress = "proxy:0";
-// Stands in a proof for the identity of a standalone proxy, which belongs to no group.
-inline constexpr std::string_view kStandaloneIdentity = "- ";
-// The error by which a node tells the proxy that it closes a client on purpose, so that the proxy does not reconnect.
-inline constexpr std::string_view kDismissed = "CLOSED by the server";
-// An empty RESP3 attribute, with which no command can begin its reply. It marks the next error as the node's own.
-inline constexpr std::string_view kNodeSpeaks = "|0\r\n";
-// The error, always after kNodeSpeaks, for a request that another shard must run. The slot and that shard follow.
-inline constexpr std::string_view kMisrouted = "MISROUTED";
-// The error, always after kNodeSpeaks, for a request of a session that has not run. No later request runs or is
-// answered until the proxy sends CLIENT PROXIED RETRY.
-inline constexpr std::string_view kDeferred = "DEFERRED";
-// The first element of a note: a push message that is meant for the proxy and never reaches its client.
-inline constexpr std::string_view kProxyNote = "proxy-note";
-// The text after the time in a CLIENT ONCE id that a proxy has given to a write of its client.
-// It contains a control character, so that no id of a client has it by accident.
-inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
-// The end of such an id if the leader must store it even for a script that only reads.
-inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
-[[nodiscard]] inline bool may_steer_proxy(std::string_view error) {
-  return error.starts_with("MOVED ") || error.starts_with("CLUSTERDOWN ") || error.starts_with("INDOUBT ") ||
-         error == kDismissed;
+// `identities` are "from to", as in a proof.
+[[nodiscard]] inline bool is_from_standalone_proxy(std::string_view identities) {
+  return identities.starts_with(protocol::kNoIdentity);
 }
 
 // What a proxy has said and proven in CLIENT PROXIED LOCAL LINK.
@@ -46,13 +29,6 @@ struct LinkRequest {
   std::string name;
   std::string identities;  // "from to"; empty for the proxy of this process
 };
-
-// A proxied client's id is this base, plus the term of its first leader times 2^32, plus a counter. So it is unique in
-// the cluster, above the ids of other connections, and exact as a JavaScript number.
-inline constexpr std::uint64_t kProxiedIdBase = std::uint64_t{1} << 48;
-// With several shards a client uses its id on all of them. The base is doubled, and each shard gives out the ids that
-// equal its number modulo this stride.
-inline constexpr std::uint64_t kShardedIdStride = 1024;
 
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
 // earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.
@@ -93,7 +69,7 @@ struct ProxyLink {
 // number on the connection.
 struct ProxySession {
   std::uint64_t term = 0;
-  bool may_defer = false;          // the proxy understands kDeferred, and can still send requests
+  bool may_defer = false;          // the proxy understands -DEFERRED, and can still send requests
   std::uint64_t confirmed = 0;     // the proxy has the replies up to this request
   std::uint64_t writes_until = 0;  // a write follows the requests up to this one
   // The newest request whose reply the proxy could recover after a failover, because the reply is stored or

@@ -19,6 +19,7 @@
 #include "server/commands/command.h"
 #include "server/commands/memory/memory_demand.h"
 #include "server/commands/watch.h"
+#include "server/proxy_protocol/refusals.h"
 #include "server/replica/arrival_times.h"
 #include "server/replica/host.h"
 #include "server/replica/idempotency_key.h"
@@ -52,7 +53,7 @@ enum class Hold : std::uint16_t {
   kNoLeader = 4,         // parked, up to leaderless-wait
   kBackpressure = 8,     // a write waits for room in the log pipeline
   kFragments = 16,       // a command larger than an entry is being proposed piece by piece
-  kPaused = 32,          // CLIENT PAUSE, or a new leader waits for proxied clients to return
+  kPaused = 32,          // a new leader waits for proxied clients to return
   kSlowReader = 64,      // the client does not read what it has asked for
   kMovingToProxy = 128,  // see Session::may_move_to_proxy
   kNoUsers = 256,        // this node does not know its users yet, up to leaderless-wait
@@ -62,6 +63,7 @@ enum class Hold : std::uint16_t {
   kBecomingLink = 4096,  // the host takes the connection over as a proxy's link
   kLeaving = 8192,       // no further request runs, and the input is discarded (Closer::dismiss)
   kBudget = 16384,       // a large request or reply waits for its turn (ClientBudget)
+  kClientPause = 32768,  // CLIENT PAUSE
 };
 
 // A request whose reply is still to come, in the order of the connection's requests. Nothing overtakes the head.
@@ -97,17 +99,17 @@ struct Pending {
 // What MULTI queues: commands already checked, encoded back to back.
 struct Transaction {
   bool open = false;
-  bool aborted = false;       // an error while queueing: EXEC answers EXECABORT
-  bool writes = false;        // one of the commands writes: the transaction is an entry
-  bool data = false;          // one of them touches data: only the leader runs it
-  bool needs_memory = false;  // one of them is refused when there is none, and EXEC with it
-  bool scripts = false;       // one of them is a script that may write, and is refused alone
-  bool calls_script = false;  // one of them is any script
-  bool new_script = false;    // one of those scripts is on its way to the replicated cache
-  bool local = false;         // one of them is the node's own, and must run once
+  bool aborted = false;          // an error while queueing: EXEC answers EXECABORT
+  bool writes = false;           // one of the commands writes: the transaction is an entry
+  bool data = false;             // one of them touches data: only the leader runs it
+  bool needs_memory = false;     // one of them is refused when there is none, and EXEC with it
+  bool scripts = false;          // one of them is a script that may write, and is refused alone
+  bool calls_script = false;     // one of them is any script
+  bool new_script = false;       // one of those scripts is on its way to the replicated cache
+  bool local = false;            // one of them is the node's own, and must run once
   bool has_local_reply = false;  // only this node can produce the reply of one of them
-  bool changes_data = false;  // one of them is a write command, which min-replicas-to-write may refuse
-  std::uint32_t count = 0;    // of the commands queued, for CLIENT LIST
+  bool changes_data = false;     // one of them is a write command, which min-replicas-to-write may refuse
+  std::uint32_t count = 0;       // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
   bool changes_session = false;
   bool has_key = false;  // in a sharded cluster: a queued command has a key, which has chosen this shard
@@ -200,7 +202,7 @@ class Session {
     return !address_.own_process && (proxy.active || address_.peer != kProxySocketAddress);
   }
   // Returns true on the link of a standalone proxy, which is trusted no more than its clients are.
-  [[nodiscard]] bool on_standalone_link() const { return address_.link_identities.starts_with(kStandaloneIdentity); }
+  [[nodiscard]] bool on_standalone_link() const { return is_from_standalone_proxy(address_.link_identities); }
   // Returns true on the link of a proxy port of this node's own group.
   [[nodiscard]] bool on_own_group_link() const {
     const std::string_view both = address_.link_identities;
@@ -227,7 +229,12 @@ class Session {
   // Writes an error of this node itself. On a link it marks the errors that a proxy may act on, because a command can
   // return the same text.
   void write_own_error(resp::Writer& reply, std::string_view error) const {
-    if (address_.on_link && may_steer_proxy(error)) reply.raw(kNodeSpeaks);
+    if (address_.on_link && protocol::needs_mark(error)) reply.raw(protocol::kNodeSpeaks);
+    reply.error(error);
+  }
+  // Writes a -CLUSTERDOWN after which a proxy is to try another node. Its client gets any other -CLUSTERDOWN.
+  void write_not_leader(resp::Writer& reply, std::string_view error) const {
+    if (address_.on_link) reply.raw(protocol::kNodeSpeaks);
     reply.error(error);
   }
   // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
@@ -258,6 +265,7 @@ class Session {
   bool admin = false;         // one of the few that are admitted past maxclients
   // Its output waits for the link that it shares with other clients, and not for its own client. Set once a second.
   bool waits_for_link = false;
+  bool is_queued_at_proxy = false;  // likewise, for the memory of its proxy
 
   // Both sides write these.
   bool output_reported = false;  // Host::output_ready was called in this turn

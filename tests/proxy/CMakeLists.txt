@@ -1,1 +1,1 @@
-redraft_test(proxy_test link_proof_test.cc proxied_connection_test.cc LINK proxy_core)
+redraft_test(proxy_test link_proof_test.cc message_turns_test.cc protocol_test.cc proxied_connection_test.cc LINK proxy_core)

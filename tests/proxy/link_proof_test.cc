@@ -13,8 +13,8 @@ namespace {
 class LinkProofTest : public ::testing::Test {
  protected:
   // Connects a client with one waiting request to shard 2, whose nodes all support `level`.
-  void connect(int level) {
-    credentials_.update("1:c:own 4 2:c:other " + std::to_string(level));
+  void connect(std::uint64_t level) {
+    credentials_.update({{"1:c:own", 4}, {"2:c:other", level}});
     proxied_.emplace(ClientOrigin{.local = true});
     proxied_->from_client(request_);
     proxied_->connected(credentials_.proof_for(2));
@@ -46,16 +46,16 @@ TEST_F(LinkProofTest, ANodeThatGivesAChallengeCannotPassAsAnOldOne) {
     connect(1);
     proxied_->from_leader("+CHALLENGE x\r\n" + reply + "\r\n");
     EXPECT_TRUE(proxied_->wants_another() && found_mismatch()) << reply;
-    EXPECT_EQ(proxied_->to_client(), "");
+    EXPECT_EQ(proxied_->client().output(), "");
   }
 }
 
 TEST_F(LinkProofTest, AnOldReleaseIsAcceptedOnlyWhileTheShardMayRunIt) {
-  int release = 0;
+  std::uint64_t release = 0;
   for (const std::string reply :
        {"-ERR unknown subcommand", "-ERR wrong number of arguments", "-ERR value is not an integer or out of range"}) {
     ++release;
-    for (int level = 1; level <= 4; ++level) {
+    for (std::uint64_t level = 1; level <= 4; ++level) {
       connect(level);
       proxied_->from_leader(reply + "\r\n:7\r\n");
       EXPECT_EQ(has_sent_request(), level <= release) << reply << " at level " << level;

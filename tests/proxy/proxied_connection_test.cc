@@ -135,7 +135,7 @@ class ProxiedConnectionTest : public ::testing::Test {
   }
   std::vector<Reply> replies() {
     std::vector<Reply> all;
-    std::string_view left = proxied_.to_client();
+    std::string_view left = proxied_.client().output();
     for (auto read = resp::read_reply(left); read.outcome == resp::ReplyRead::Outcome::kReply;
          read = resp::read_reply(left)) {
       all.push_back(read.reply);
@@ -154,7 +154,7 @@ class ProxiedConnectionTest : public ::testing::Test {
 TEST_F(ProxiedConnectionTest, FindsTheLeader) {
   ask({"INCR", "x"});
   settle();
-  EXPECT_EQ(proxied_.to_client(), ":1\r\n");
+  EXPECT_EQ(proxied_.client().output(), ":1\r\n");
   EXPECT_EQ(node_->name(), "a:1");
 }
 
@@ -168,8 +168,8 @@ TEST_F(ProxiedConnectionTest, AWriteThatMayHaveRunIsInDoubtAndAReadIsRepeated) {
   settle();
   ask({"GET", "x"});
   settle();
-  EXPECT_TRUE(proxied_.to_client().starts_with(":0\r\n-INDOUBT ")) << proxied_.to_client();
-  EXPECT_TRUE(proxied_.to_client().ends_with("\r\n:0\r\n"));
+  EXPECT_TRUE(proxied_.client().output().starts_with(":0\r\n-INDOUBT ")) << proxied_.client().output();
+  EXPECT_TRUE(proxied_.client().output().ends_with("\r\n:0\r\n"));
 }
 
 TEST_F(ProxiedConnectionTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
@@ -180,8 +180,8 @@ TEST_F(ProxiedConnectionTest, AWriteThatItsClientGaveUpOnDoesNotRunLater) {
     if (early) proxied_.hang_up();
     kill_leader();
     if (!early) proxied_.hang_up();
-    EXPECT_TRUE(proxied_.over());
-    EXPECT_TRUE(proxied_.to_client().starts_with("-CLUSTERDOWN ")) << proxied_.to_client();
+    EXPECT_TRUE(proxied_.client().closing());
+    EXPECT_TRUE(proxied_.client().output().starts_with("-CLUSTERDOWN ")) << proxied_.client().output();
   }
 }
 
@@ -195,7 +195,7 @@ TEST_F(ProxiedConnectionTest, AfterASlowHandshakeAnAbandonedWriteIsSentOnlyToThe
     proxied_.hang_up();
     proxied_.from_leader(std::string(":").append(std::to_string(term)).append("\r\n"));
     EXPECT_EQ(proxied_.to_leader().find("INCR") != std::string::npos, term == 4);
-    EXPECT_EQ(proxied_.to_client().starts_with("-CLUSTERDOWN "), term == 5);
+    EXPECT_EQ(proxied_.client().output().starts_with("-CLUSTERDOWN "), term == 5);
   }
 }
 
@@ -211,12 +211,12 @@ TEST_F(ProxiedConnectionTest, AWriteWithAnIdIsSentAgainAndRunsOnce) {
   settle();
   ask({"INCR", "x"});
   settle();
-  EXPECT_EQ(proxied_.to_client(), "+OK\r\n:1\r\n+OK\r\n:2\r\n:3\r\n");
+  EXPECT_EQ(proxied_.client().output(), "+OK\r\n:1\r\n+OK\r\n:2\r\n:3\r\n");
   kill_leader();
   settle();
   ask({"INCR", "x"});
   settle();
-  EXPECT_TRUE(proxied_.to_client().ends_with("\r\n:4\r\n")) << "no id is left";
+  EXPECT_TRUE(proxied_.client().output().ends_with("\r\n:4\r\n")) << "no id is left";
 }
 
 // A script that has only read leaves its id unused. Sent again, it would see the effect of the write after it.
@@ -239,8 +239,8 @@ TEST_F(ProxiedConnectionTest, AWriteWithAnIdThatFindsNoLeaderAgainIsInDoubt) {
   ask({"CLIENT", "ONCE", "1-a"});
   ask({"INCR", "x"});
   kill_leader();
-  proxied_.give_up("nobody");
-  EXPECT_TRUE(proxied_.to_client().starts_with("+OK\r\n-INDOUBT ")) << proxied_.to_client();
+  proxied_.refuse_waiting("nobody");
+  EXPECT_TRUE(proxied_.client().output().starts_with("+OK\r\n-INDOUBT ")) << proxied_.client().output();
 }
 
 TEST_F(ProxiedConnectionTest, NothingRunsAfterAFailedSelect) {
@@ -249,7 +249,7 @@ TEST_F(ProxiedConnectionTest, NothingRunsAfterAFailedSelect) {
   ask({"INCR", "x"});
   kill_leader();
   EXPECT_EQ(replies().size(), 2U);
-  EXPECT_TRUE(proxied_.over());
+  EXPECT_TRUE(proxied_.client().closing());
 }
 
 TEST_F(ProxiedConnectionTest, AMessageIsNotTheReplyToUnsubscribe) {
@@ -271,7 +271,7 @@ TEST_F(ProxiedConnectionTest, AnOpenTransactionContinuesAtTheNextLeader) {
   ask({"INCR", "x"});
   ask({"EXEC"});
   settle();
-  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
+  EXPECT_EQ(proxied_.client().output(), "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, ExecFailsIfNoLeaderCanCheckTheWatchedKeys) {
@@ -280,8 +280,8 @@ TEST_F(ProxiedConnectionTest, ExecFailsIfNoLeaderCanCheckTheWatchedKeys) {
   kill_leader();
   for (const std::string_view word : {"MULTI", "EXEC", "MULTI", "EXEC"}) ask({word});
   settle();
-  EXPECT_EQ(proxied_.to_client(), "+OK\r\n+OK\r\n-EXECABORT Transaction discarded because of: " +
-                                      std::string(commands::kWatchLost) + "\r\n+OK\r\n*0\r\n");
+  EXPECT_EQ(proxied_.client().output(), "+OK\r\n+OK\r\n-EXECABORT Transaction discarded because of: " +
+                                            std::string(commands::kWatchLost) + "\r\n+OK\r\n*0\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, TheNextConnectionHasTheSameState) {
@@ -315,10 +315,10 @@ TEST_F(ProxiedConnectionTest, ALeaderChangeFlushesTheClientCache) {
   ask({"HELLO", "3"});
   ask({"CLIENT", "TRACKING", "ON"});
   settle();
-  proxied_.to_client().clear();
+  proxied_.client().output().clear();
   kill_leader();
   settle();
-  EXPECT_EQ(proxied_.to_client(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
+  EXPECT_EQ(proxied_.client().output(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, ALeaderOfAnEarlierReleaseGetsTheBasicHandshake) {
@@ -337,7 +337,7 @@ TEST_F(ProxiedConnectionTest, AClientIsClosedIfItsIdCannotBeKept) {
   settle();
   kill_leader();
   settle();
-  EXPECT_TRUE(proxied_.over());
+  EXPECT_TRUE(proxied_.client().closing());
 }
 
 TEST_F(ProxiedConnectionTest, TheLeaderAnswersUnderClientReplyOffHoweverTheRequestIsCut) {
@@ -348,7 +348,7 @@ TEST_F(ProxiedConnectionTest, TheLeaderAnswersUnderClientReplyOffHoweverTheReque
   data_.leader = "b:1";
   settle();
   EXPECT_EQ(data_.counters["x"], 1);
-  EXPECT_EQ(proxied_.to_client(), "");
+  EXPECT_EQ(proxied_.client().output(), "");
 }
 
 TEST_F(ProxiedConnectionTest, ALongReplyIsSuppressedToo) {
@@ -358,7 +358,7 @@ TEST_F(ProxiedConnectionTest, ALongReplyIsSuppressedToo) {
   ask({"PING"});
   proxied_.from_leader("$200000\r\n" + std::string(100'000, 'x'));
   proxied_.from_leader(std::string(100'000, 'x') + "\r\n+PONG\r\n");
-  EXPECT_EQ(proxied_.to_client(), "+PONG\r\n");
+  EXPECT_EQ(proxied_.client().output(), "+PONG\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
@@ -369,7 +369,7 @@ TEST_F(ProxiedConnectionTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromThe
   data_.leader = "b:1";
   proxied_.from_leader("-MOVED 0 b:1\r\n+OK\r\n");
   settle();
-  EXPECT_EQ(proxied_.to_client(), ":1\r\n+OK\r\n");
+  EXPECT_EQ(proxied_.client().output(), ":1\r\n+OK\r\n");
 }
 
 TEST_F(ProxiedConnectionTest, AClientThatUsedARenamedCommandIsClosed) {
@@ -377,7 +377,7 @@ TEST_F(ProxiedConnectionTest, AClientThatUsedARenamedCommandIsClosed) {
   settle();
   kill_leader();
   settle();
-  EXPECT_TRUE(proxied_.over());
+  EXPECT_TRUE(proxied_.client().closing());
 }
 
 TEST_F(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
@@ -388,7 +388,7 @@ TEST_F(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
   proxied_.from_leader(":2\r\n");
   proxied_.from_leader("\n+FULLRESYNC");
   EXPECT_TRUE(proxied_.replicates());
-  EXPECT_EQ(proxied_.to_client(), "\n+FULLRESYNC");
+  EXPECT_EQ(proxied_.client().output(), "\n+FULLRESYNC");
 }
 
 TEST_F(ProxiedConnectionTest, AMisroutedClientIsHandedOverOnlyWhenItsLeaderKnowsItAgain) {
@@ -439,13 +439,13 @@ TEST_F(SessionTest, ARedirectMovesThePipelineWithoutWaitingForItsOtherReplies) {
   proxied_.from_leader("+SESSION 8 1 1 0\r\n");
   EXPECT_TRUE(
       proxied_.to_leader().ends_with(resp::encode_request({"INCR", "x"}) + resp::encode_request({"INCR", "y"})));
-  EXPECT_EQ(proxied_.to_client(), "");
+  EXPECT_EQ(proxied_.client().output(), "");
 }
 
 TEST_F(SessionTest, ARedirectedPipelineIsNotInDoubtWithoutALeader) {
   proxied_.from_leader("-CLUSTERDOWN The cluster is down\r\n");
-  proxied_.give_up("nobody");
-  EXPECT_EQ(proxied_.to_client(), "-CLUSTERDOWN nobody\r\n-CLUSTERDOWN nobody\r\n");
+  proxied_.refuse_waiting("nobody");
+  EXPECT_EQ(proxied_.client().output(), "-CLUSTERDOWN nobody\r\n-CLUSTERDOWN nobody\r\n");
 }
 
 TEST_F(SessionTest, AfterAnyOtherRefusalTheNextLeaderTellsWhatHasRun) {
@@ -455,7 +455,7 @@ TEST_F(SessionTest, AfterAnyOtherRefusalTheNextLeaderTellsWhatHasRun) {
     proxied_.from_leader(refusal);
     EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "OUTCOME", "7", "1", "1"}));
     proxied_.from_leader(resp::encode_request({"-ERR a\r\n", ":2\r\n"}));
-    EXPECT_EQ(proxied_.to_client(), "-ERR a\r\n:2\r\n");
+    EXPECT_EQ(proxied_.client().output(), "-ERR a\r\n:2\r\n");
   }
 }
 
@@ -466,7 +466,7 @@ TEST_F(SessionTest, ASecondInDoubtInOneTermIsTheCommandsOwnReply) {
   proxied_.from_leader("*0\r\n");
   proxied_.from_leader("+SESSION 7 2 1 0\r\n");
   proxied_.from_leader("-INDOUBT by the script\r\n:1\r\n");
-  EXPECT_EQ(proxied_.to_client(), "-INDOUBT by the script\r\n:1\r\n");
+  EXPECT_EQ(proxied_.client().output(), "-INDOUBT by the script\r\n:1\r\n");
 }
 
 // Leaders refuse requests, fail and come back at arbitrary moments.

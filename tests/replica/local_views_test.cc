@@ -95,7 +95,7 @@ TEST(LocalCluster, SlotsKeepTheLastViewAndInfoSaysFail) {
   EXPECT_EQ(node.run({"cluster", "slots"}), slots);
   EXPECT_NE(node.text({"cluster", "info"}).find("cluster_state:fail\r\n"), std::string::npos);
   node.node.last_leader = 0;
-  EXPECT_EQ(node.run({"cluster", "slots"}), "*0\r\n");
+  EXPECT_TRUE(node.run({"cluster", "slots"}).starts_with("*1\r\n*5\r\n:0\r\n:16383\r\n"));
 }
 
 TEST(LocalCluster, KeysFailoverAndRefusals) {

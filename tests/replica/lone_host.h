@@ -74,6 +74,9 @@ class LoneHost final : public Host {
     address.own_process = own_process;
     return replica_.client_connected(std::move(address));
   }
+  Session& connect_proxy() {
+    return replica_.client_connected({.peer = std::string(kProxySocketAddress), .local = {}, .loopback = true});
+  }
   // Delivers a client's input in the event loop iteration that `begin_turn` started.
   void say(Session& session, std::string_view bytes) {
     while (!bytes.empty()) {

@@ -4,7 +4,10 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
+#include "server/replica/slice.h"
+#include "tests/replica/lone_host.h"
 #include "tests/replica/story.h"
 
 namespace redraft::sim {
@@ -39,16 +42,44 @@ TEST_F(ReplicaTest, ANewLeaderWaitsForTheBlockedClientsOfASlowProxy) {
   }));
 
   Talker second_again(*world_, leader().id(), Talker::Kind::kProxy);
-  block_as_proxied(second_again, std::to_string(replica::kProxiedIdBase + 2), rank_in(second.heard()));
+  block_as_proxied(second_again, std::to_string(protocol::kProxiedIdBase + 2), rank_in(second.heard()));
   world_->run_for(200'000);
   Talker first_again(*world_, leader().id(), Talker::Kind::kProxy);
-  block_as_proxied(first_again, std::to_string(replica::kProxiedIdBase + 1), rank_in(first.heard()));
+  block_as_proxied(first_again, std::to_string(protocol::kProxiedIdBase + 1), rank_in(first.heard()));
   world_->run_for(200'000);
 
   Talker producer(*world_, leader().id());
   EXPECT_EQ(producer.ask({"RPUSH", "queue", "a", "b"}), ":2\r\n");
   EXPECT_EQ(first_again.hear(1), "*2\r\n$5\r\nqueue\r\n$1\r\na\r\n");
   EXPECT_EQ(second_again.hear(1), "*2\r\n$5\r\nqueue\r\n$1\r\nb\r\n");
+}
+
+TEST(ProxiedWaits, ABusyLeaderBlocksTheReturnedClientsInTheirOrder) {
+  using replica::request;
+  replica::LoneHost host;
+  host.settle();
+  std::vector<replica::Session*> clients;
+  std::vector<std::string> push{"RPUSH", "queue"};
+  for (std::uint64_t rank = 1; rank <= 9; ++rank) {
+    const std::string id = std::to_string(protocol::kProxiedIdBase + rank);
+    host.begin_turn();
+    host.say(*clients.emplace_back(&host.connect_proxy()),
+             request({"CLIENT", "PROXIED", "LOCAL", id, "0", std::to_string(rank)}) + request({"BLPOP", "queue", "0"}));
+    host.replica().end_turn();
+    push.push_back(std::to_string(rank));
+  }
+  host.look_us = replica::Slice::kLength_us;  // one client for each time slice
+  for (int i = 0; i < 5; ++i) host.settle();
+  host.look_us = 0;
+  host.begin_turn(60'000);
+  host.settle();
+  EXPECT_EQ(host.ask(host.connect(), request(push)), ":9\r\n");
+  std::string order;
+  for (replica::Session* const client : clients) {
+    const std::string heard = host.hear(*client);
+    order += heard.at(heard.size() - 3);
+  }
+  EXPECT_EQ(order, "123456789");
 }
 
 }  // namespace

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/proxy_protocol/notes.h"
+#include "server/proxy_protocol/refusals.h"
 #include "server/replica/state/shards/shard_steps.h"
 #include "tests/sim/client.h"
 #include "tests/sim/model.h"
@@ -86,7 +88,7 @@ void Proxy::watch_later() {
     if (token != client_token_) return;
     watch_later();
     if (number_ != 0 && !std::exchange(heard_, false)) proxied_->lost();
-    if (random_.chance(1, 4)) proxied_->give_up("The cluster has no leader");
+    if (random_.chance(1, 4)) proxied_->refuse_waiting("The cluster has no leader");
     settle();
   });
 }
@@ -108,8 +110,8 @@ void Proxy::on_closed(std::uint64_t token) {
 }
 
 void Proxy::settle() {
-  const bool over = proxied_->over();
-  schedule_.after(50, [this, over, token = client_token_, bytes = std::exchange(proxied_->to_client(), {})] {
+  const bool over = proxied_->client().closing();
+  schedule_.after(50, [this, over, token = client_token_, bytes = std::exchange(proxied_->client().output(), {})] {
     if (!bytes.empty()) client_.on_bytes(token, bytes);
     if (over) client_.on_closed(token);
   });
@@ -148,14 +150,15 @@ void Proxy::send(std::string bytes) {
 void Proxy::note_replies(std::string_view bytes) {
   replies_ += bytes;
   for (;;) {
-    if (replies_.starts_with(replica::kNodeSpeaks)) replies_.erase(0, replica::kNodeSpeaks.size());
+    if (replies_.starts_with(protocol::kNodeSpeaks)) replies_.erase(0, protocol::kNodeSpeaks.size());
     const resp::ReplyRead read = resp::read_reply(replies_);
     ensure(read.outcome != resp::ReplyRead::Outcome::kError, "a node answers in RESP");
-    if (read.outcome == resp::ReplyRead::Outcome::kIncomplete || read.reply.text == replica::kDismissed) return;
+    if (read.outcome == resp::ReplyRead::Outcome::kIncomplete || read.reply.text == text_of(protocol::Refusal::kClosed))
+      return;
     replies_.erase(0, read.consumed);
-    if (read.reply.type == resp::Reply::Type::kPush && read.reply.elements.at(0).text == replica::kProxyNote) continue;
+    if (read.reply.type == resp::Reply::Type::kPush && read.reply.elements.at(0).text == protocol::kNoteTag) continue;
     ensure(!awaited_.empty(), "a reply has a request");
-    if (read.reply.text == replica::kDeferred) {
+    if (read.reply.text == text_of(protocol::Refusal::kDeferred)) {
       note_deferral();
       continue;
     }
@@ -179,7 +182,7 @@ void Proxy::note_deferral() {
     ensure(unnumbered.empty(), "only requests of the client are withdrawn");
     Operation& operation = ledger_.find(target_ + 1, number_, ++answered_)->operation;
     operation.fate = Fate::kRefused;
-    operation.reply = reply::error(std::string(replica::kDeferred));
+    operation.reply = reply::error(std::string(text_of(protocol::Refusal::kDeferred)));
   }
 }
 

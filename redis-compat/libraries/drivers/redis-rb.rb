@@ -1,6 +1,5 @@
 # The driver for redis-rb. Its cluster client sticks to an unresponsive node, so the driver creates a new client that
-# starts with another node. It does the same after a NoMethodError, which the client raises for good once a node that
-# knows no leader has given it an empty slot map.
+# starts with another node.
 require 'redis'
 
 way, key, *ports = ARGV
@@ -19,9 +18,9 @@ client = nil
   client ||= connect.call
   client.rpush(key, number)
   puts number
-rescue Redis::BaseError, SystemCallError, NoMethodError => e # a reset while it connects comes as it is
+rescue Redis::BaseError, SystemCallError => e # a reset while it connects comes as it is
   puts "#{number} #{e.class} #{e.message.lines.first}"
-  client = nil if e.is_a?(Redis::TimeoutError) || e.is_a?(NoMethodError)
+  client = nil if e.is_a?(Redis::TimeoutError)
 ensure
   sleep 0.02
 end

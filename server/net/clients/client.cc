@@ -13,6 +13,8 @@
 #include <utility>
 
 #include "base/grow_buffer.h"
+#include "server/net/clock.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::net {
 namespace {
@@ -191,9 +193,12 @@ void Client::take_sealed() {
 }
 
 // Handles a half-close: the client sends no more, but may still read its replies, as in `printf ... | nc`. All complete
-// requests still run, even if the client no longer reads. As in Redis, only commands that could block forever are
-// abandoned.
+// requests still run, even if the client no longer reads. As in Redis, commands that could block forever are
+// abandoned. So is one that CLIENT PAUSE or an election holds, if its client has waited for it and may send it again.
 void Client::hang_up() {
+  // A proxy closes a stream with unanswered requests only if their client has given up.
+  gave_up_ = (on_link() && session_.write_failed) ||
+             read_monotonic_us() / 1000 > session_.active_ms + protocol::kImmediateClose_ms;
   session_.half_closed = session_.notify_host_after_input = true;
   read_or_stop();
   clients_.output_ready(*this);
@@ -209,7 +214,10 @@ bool Client::finished() const {
   if (!all_written()) return false;
   if (closing_) return true;
   if (!session_.half_closed) return false;
-  return session_.waits() || (session_.input_drained && session_.pending.empty() && !session_.held());
+  if (session_.waits()) return true;
+  const bool is_abandoned =
+      gave_up_ && (session_.held(replica::Hold::kClientPause) || session_.held(replica::Hold::kNoLeader));
+  return session_.pending.empty() && (is_abandoned || (session_.input_drained && !session_.held()));
 }
 
 void Client::close_after_output() {

@@ -90,7 +90,10 @@ class Client final : private multiplex::ByteStream::Owner {
 
   [[nodiscard]] bool closed() const { return socket_ == nullptr && stream_ == nullptr; }
   [[nodiscard]] bool on_link() const { return session_.address().on_link; }
-  [[nodiscard]] bool waits_for_link() const { return stream_ != nullptr && stream_->waits_for_link(); }
+  void note_link_waits() {
+    session_.waits_for_link = stream_ != nullptr && stream_->waits_for_link();
+    session_.is_queued_at_proxy = stream_ != nullptr && stream_->take_queued();
+  }
   [[nodiscard]] uv_loop_t* loop() const { return socket_->handle.loop; }
 
   // Whether an I/O thread reads and writes the socket (io/threads.h).
@@ -179,6 +182,7 @@ class Client final : private multiplex::ByteStream::Owner {
   bool reading_ = false;
   bool allocating_ = false;
   bool closing_ = false;  // `close_after_output` has been called
+  bool gave_up_ = false;  // it has half-closed after waiting for a reply, and not right after sending
 };
 
 }  // namespace redraft::net

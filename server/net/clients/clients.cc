@@ -473,7 +473,7 @@ void Clients::sweep(std::uint64_t now_us) {
   io_.update_offloading();
   for (const auto& [number, client] : by_number_) {
     replica::Session& session = client->session();
-    session.waits_for_link = client->waits_for_link();
+    client->note_link_waits();
     client->shrink_buffers();
     if (client->finished() || is_stuck(*client)) {
       leaving_.push_back(number);

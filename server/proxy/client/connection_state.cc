@@ -8,6 +8,8 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
 #include "server/commands/watch.h"
+#include "server/proxy/memory/buffers.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::proxy {
 namespace {
@@ -17,7 +19,6 @@ using commands::equals_ignoring_case;
 
 // Limits on the requests that are kept for replay at a new leader. If the leader changes, a connection that has
 // exceeded kTransactionMax or kOptionRequestsMax is closed. If it has exceeded kWatchMax, its next EXEC runs nothing.
-constexpr std::size_t kTransactionMax = std::size_t{16} << 20;
 constexpr std::size_t kWatchMax = std::size_t{1} << 20;
 constexpr std::size_t kOptionRequestsMax = 1024;
 constexpr std::size_t kNeverDescribed = SIZE_MAX / 2;
@@ -257,11 +258,11 @@ void ConnectionState::queue(const commands::Command& command, Arguments argument
   ++transaction_.count;
   if (transaction_.too_long) return;
   const std::string replaced = substitute(command, arguments);
-  transaction_.requests += replaced.empty() ? resp::encode_request(arguments) : replaced;
-  transaction_.too_long = transaction_.requests.size() > kTransactionMax;
-  if (!transaction_.too_long) return;
-  transaction_.requests.clear();
-  transaction_.requests.shrink_to_fit();
+  std::size_t size = transaction_.requests.size();
+  for (const std::string_view argument : arguments) size += argument.size();
+  transaction_.too_long = size > kTransactionMax;
+  if (transaction_.too_long) return std::string().swap(transaction_.requests);
+  move_to_end(transaction_.requests, replaced.empty() ? resp::encode_request(arguments) : replaced);
 }
 
 void ConnectionState::end_transaction() {
@@ -374,11 +375,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
     add(resp::encode_request(words), names_[kind].size());
   }
   if (subscribed() && move.gap_ms) {
-    const std::string gap = std::to_string(*move.gap_ms);
-    const std::string bytes = std::to_string(move.bytes_received.value_or(0));
-    std::vector<std::string_view> words{"CLIENT", "PROXIED", "MISSED", gap};
-    if (move.bytes_received) words.emplace_back(bytes);
-    add(resp::encode_request(words));
+    add(protocol::encode(protocol::CheckMissed{*move.gap_ms, move.bytes_received}), 1, Step::Kind::kMessageCheck);
   }
   if (monitors_) add(resp::encode_request({"MONITOR"}));
   is_deferred_ = false;
@@ -394,22 +391,21 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild_after_deferral() {
 }
 
 void ConnectionState::restore_watches(const Move& move, std::vector<Step>& steps) {
-  const auto add_check = [&steps](std::string_view form, std::string_view first, std::uint64_t second) {
-    add_step(steps, resp::encode_request({"CLIENT", "PROXIED", form, first, std::to_string(second)}), 1,
-             Step::Kind::kWatchCheck);
+  const auto add_check = [&steps](const auto& request) {
+    add_step(steps, protocol::encode(request), 1, Step::Kind::kWatchCheck);
   };
   if (!is_watching()) return;
   if (!watch_.broken && move.knows_watches && watch_.undescribed == 0) {
-    return add_check("WATCHES", watch_.description, watch_.verified);
+    return add_check(protocol::RestoreWatches{watch_.description, watch_.verified});
   }
   if (!watch_.broken && move.repeats_watches && watch_.portable && watch_.index) {
     add_step(steps, watch_.requests, watch_.count);
     // The leader's notes about the repeated WATCH would forget the time before it.
     watch_.undescribed = kNeverDescribed;
-    return add_check("WATCHED", std::to_string(*watch_.index), watch_.expiry_ms);
+    return add_check(protocol::CheckWatched{*watch_.index, watch_.expiry_ms});
   }
   break_watch();
-  if (move.reports_lost_watches) add_check("WATCHED", "0", 0);
+  if (move.reports_lost_watches) add_check(protocol::CheckWatched{});
 }
 
 void ConnectionState::restore_preparation(std::vector<Step>& steps) const {

@@ -25,12 +25,14 @@ enum class ReplyMode : std::uint8_t { kOn, kOff, kSkip };
 class ConnectionState {
  public:
   using Arguments = std::span<const std::string_view>;
+  static constexpr std::size_t kTransactionMax = std::size_t{16} << 20;  // a longer one is not kept for `rebuild`
   // Requests that restore a part of the state.
   struct Step {
     enum class Kind : std::uint8_t {
-      kRequired,    // an error means that the client's connection cannot continue
-      kMayFail,     // an error is ignored; the client learns of it from its next command or from EXEC
-      kWatchCheck,  // the reply is 0 if the keys are watched again, and 2 if the leader aborts the next EXEC
+      kRequired,      // an error means that the client's connection cannot continue
+      kMayFail,       // an error is ignored; the client learns of it from its next command or from EXEC
+      kWatchCheck,    // the reply is a protocol::WatchCheck
+      kMessageCheck,  // an error means that a subscriber has missed a message
     };
     std::string request;
     std::size_t replies = 1;
@@ -111,7 +113,7 @@ class ConnectionState {
 
   // Returns true if this connection's reads depend only on its user, protocol and database.
   [[nodiscard]] bool reads_plainly() const;
-  // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. The other state is small.
+  // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. Names are not counted.
   [[nodiscard]] std::size_t memory() const {
     return transaction_.requests.size() + watch_.requests.size() + watch_.description.size();
   }

@@ -5,7 +5,7 @@
 
 #include "resp/request.h"
 #include "server/proxy/client/connection_state.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy/client/reply_kinds.h"
 
 namespace redraft::proxy {
 namespace {

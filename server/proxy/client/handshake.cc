@@ -1,11 +1,8 @@
 #include "server/proxy/client/handshake.h"
 
-#include <array>
 #include <utility>
-#include <vector>
 
-#include "resp/request.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/refusals.h"
 
 namespace redraft::proxy {
 namespace {
@@ -18,29 +15,23 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 
 std::string Handshake::begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof) {
   pending_ = true;
-  protocol_ = 0;
+  dialect_ = {.has_client_once = dialect_.has_client_once, .sends_notes = dialect_.sends_notes};
   wait_ = wait;
   proof_ = std::move(proof);
   return proof_ ? LinkProof::challenge_request(origin_.local) : full_request();
 }
 
 std::string Handshake::full_request() const {
-  const std::string id = std::to_string(client_id_);
-  const std::string waited = std::to_string(wait_ ? wait_->waited_ms : 0);
-  const std::string rank = std::to_string(wait_ ? wait_->rank : 0);
-  std::vector<std::string_view> words{"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE", id, waited, rank};
-  const std::string ticket = std::to_string(ticket_);
-  if (origin_.by_tls || ticket_ != 0) words.emplace_back(origin_.by_tls ? "1" : "0");
-  if (ticket_ != 0) words.emplace_back(ticket);
-  return proof_ ? proof_->handshake(std::move(words)) : resp::encode_request(words);
-}
-
-std::string Handshake::basic_request() const {
-  return resp::encode_request({"CLIENT", "PROXIED", origin_.local ? "LOCAL" : "REMOTE"});
+  const InterruptedWait wait = wait_.value_or(InterruptedWait{});
+  protocol::AttachClient client{.client_id = client_id_, .waited_ms = wait.waited_ms, .rank = wait.rank};
+  if (origin_.by_tls || ticket_ != 0) client.uses_tls = origin_.by_tls;
+  if (ticket_ != 0) client.ticket = ticket_;
+  const protocol::Handshake handshake{origin_.local, client};
+  return proof_ ? proof_->encode(handshake) : protocol::encode(handshake);
 }
 
 std::string Handshake::address_request() const {
-  return resp::encode_request({"CLIENT", "PROXIED", "ADDRESS", origin_.peer, origin_.local_address});
+  return protocol::encode(protocol::SetAddress{origin_.peer, origin_.local_address});
 }
 
 Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
@@ -54,48 +45,48 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
     pending_ = false;
     return Outcome::kTryAnother;
   }
-  // The release e6c4ab9 knows only the basic form.
-  if (verdict == Verdict::kPassed && (is_challenge || reply.starts_with("-ERR wrong number of arguments"))) {
-    next_request_ = is_challenge ? full_request() : basic_request();
+  if (verdict == Verdict::kPassed && (is_challenge || legacy::needs_basic_handshake(reply))) {
+    next_request_ =
+        is_challenge ? full_request() : protocol::encode(protocol::Handshake{origin_.local, protocol::AttachBasic{}});
     return Outcome::kSendNext;
   }
   pending_ = false;
-  waiting_reason_ = waiting_reason_in(reply);
+  const protocol::Refusal refusal = protocol::refusal_in(reply);
+  const bool is_down = refusal == protocol::Refusal::kClusterDown;
+  down_reason_ =
+      is_down && protocol::explanation_in(reply) != protocol::kNoLeaderKnown ? protocol::explanation_in(reply) : "";
   if (verdict == Verdict::kMismatch) return Outcome::kTryAnother;
-  const bool id_conflict = reply.starts_with("-ERR The client id ");
-  if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kClose;
+  const bool id_conflict = refusal == protocol::Refusal::kIdTaken;
+  if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kStateLost;
   // The handshake announced an interrupted blocking command. If that command has been answered since, reconnect, or the
   // node would mistake a later command for it.
   const bool outdated = wait_ && !still_waits;
-  if (is_redirect(reply) || reply.starts_with("-LOADING ") || id_conflict || outdated) return Outcome::kTryAnother;
-  if (reply.front() == '-' && !reply.starts_with("-ERR unknown")) return Outcome::kRejected;
-  return accept(reply, state) && state.can_rebuild() ? Outcome::kAccepted : Outcome::kClose;
+  const bool is_redirect = is_down || refusal == protocol::Refusal::kMoved;
+  if (is_redirect || refusal == protocol::Refusal::kLoading || id_conflict || outdated) return Outcome::kTryAnother;
+  if (reply.front() == '-' && !legacy::lacks_handshake(reply)) return Outcome::kRejected;
+  return accept(reply, state);
 }
 
-// The reply is "+term id authenticated wall-ms protocol". Releases before 0.4.0 omit the last number, or answer ":term"
-// or an error. Returns false if the client's connection cannot continue at this leader.
-bool Handshake::accept(std::string_view reply, const ConnectionState& state) {
-  std::array<std::uint64_t, 5> numbers{};
-  std::string_view rest = reply.substr(1);
-  for (std::uint64_t& number : numbers) number = take_number(rest);
-  const auto [term, client_id, authenticated, wall_ms, protocol] = numbers;
-  const bool kept_id = sends_notes_ && reply.front() == '+';
-  is_first_release_ = reply.front() == '-';
-  sends_notes_ = reply.front() == '+';
-  protocol_ = sends_notes_ ? protocol : 0;
-  const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && !is_first_release_ && term == term_;
-  term_ = term;
-  wall_ms_ = wall_ms;
+Handshake::Outcome Handshake::accept(std::string_view reply, const ConnectionState& state) {
+  // The reply to the basic handshake is the term as an integer.
+  const protocol::Attached attached = protocol::from_line<protocol::Attached>(reply.substr(1)).value();
+  const bool had_id = std::exchange(dialect_, Dialect::of(reply, attached)).sends_notes;
+  const bool kept_id = had_id && dialect_.sends_notes;
+  const bool closed_on_purpose =
+      std::exchange(closed_by_leader_, false) && dialect_.has_client_once && attached.term == term_;
+  term_ = attached.term;
+  wall_ms_ = attached.wall_ms;
   id_conflicts_ = 0;
-  if (closed_on_purpose || (!kept_id && state.knows_its_id())) return false;
-  if (!sends_notes_) return true;
-  client_id_ = client_id;
-  ticket_ = proof_ ? 0 : take_number(rest);
+  if (closed_on_purpose) return Outcome::kDismissed;
+  if (!state.can_rebuild() || (!kept_id && state.knows_its_id())) return Outcome::kStateLost;
+  if (!dialect_.sends_notes) return Outcome::kAccepted;
+  client_id_ = attached.client_id;
+  ticket_ = proof_ ? 0 : resp::parse_uint64(attached.credential.value_or("")).value_or(0);
   // As in Redis, a client that connected while no password was required must stay authenticated when one is set. If the
   // new leader no longer lets such a client in, the client is closed.
-  const bool locked_out = needs_no_password_ && authenticated == 0 && !state.logged_in();
-  needs_no_password_ = authenticated != 0;
-  return !locked_out;
+  const bool locked_out = needs_no_password_ && !attached.authenticated && !state.logged_in();
+  needs_no_password_ = attached.authenticated;
+  return locked_out ? Outcome::kStateLost : Outcome::kAccepted;
 }
 
 }  // namespace redraft::proxy

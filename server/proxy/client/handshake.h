@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/proxy/client/connection_state.h"
+#include "server/proxy/legacy/dialect.h"
 #include "server/proxy/link/link_proof.h"
 
 namespace redraft::proxy {
@@ -34,7 +35,8 @@ class Handshake {
     kSendNext,    // the handshake continues with `next_request`
     kTryAnother,  // the node is not the leader, or not ready for this client yet
     kRejected,    // the client gets the node's error and is closed
-    kClose,       // the client's connection cannot continue at this leader
+    kDismissed,   // the leader has closed the client's previous stream on purpose
+    kStateLost,   // the client's connection cannot continue at this leader
   };
 
   explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
@@ -60,39 +62,29 @@ class Handshake {
   [[nodiscard]] bool pending() const { return pending_; }
   // Returns the proof of the last connection.
   [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
-  // Returns the last node's explanation if it waits for its cluster, and otherwise an empty string.
-  [[nodiscard]] const std::string& waiting_reason() const { return waiting_reason_; }
-  [[nodiscard]] bool sends_address() const { return has_sessions() && !origin_.peer.empty(); }
+  // Returns the last node's reason for having no leader, if it has given one.
+  [[nodiscard]] const std::string& down_reason() const { return down_reason_; }
+  [[nodiscard]] bool sends_address() const { return dialect_.has_sessions && !origin_.peer.empty(); }
   // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
   [[nodiscard]] std::uint64_t term() const { return term_; }
   [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
-  [[nodiscard]] bool has_sessions() const { return protocol_ >= 1; }
-  [[nodiscard]] bool knows_watches() const { return protocol_ >= 2; }
-  // Returns true if the node marks all its own refusals with kNodeSpeaks.
-  [[nodiscard]] bool is_on_link() const { return protocol_ >= 3; }
-  [[nodiscard]] bool sends_notes() const { return sends_notes_; }
-  // Returns true if the node runs release 76a1af7, which has neither CLIENT PROXIED nor CLIENT ONCE.
-  [[nodiscard]] bool is_first_release() const { return is_first_release_; }
+  [[nodiscard]] const Dialect& dialect() const { return dialect_; }
 
  private:
   [[nodiscard]] std::string full_request() const;
-  // Returns the short form of the handshake, which every release with a proxy port understands. It asks for no notes.
-  [[nodiscard]] std::string basic_request() const;
-  [[nodiscard]] bool accept(std::string_view reply, const ConnectionState& state);
+  [[nodiscard]] Outcome accept(std::string_view reply, const ConnectionState& state);
 
   ClientOrigin origin_;
   bool pending_ = false;
   std::optional<InterruptedWait> wait_;
   std::optional<LinkProof> proof_;
   std::string next_request_;
-  std::string waiting_reason_;
+  std::string down_reason_;
   bool closed_by_leader_ = false;
-  bool sends_notes_ = false;
-  bool is_first_release_ = false;
+  Dialect dialect_;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
-  std::uint64_t protocol_ = 0;  // the fifth number of the reply to the handshake
   std::uint64_t term_ = 0;
   std::uint64_t wall_ms_ = 0;
   std::uint64_t client_id_ = 0;

@@ -4,28 +4,27 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/planted.h"
 #include "server/commands/scripts.h"
+#include "server/proxy/client/reply_kinds.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
 
 namespace redraft::proxy {
 namespace {
 
 using commands::CommandId;
+using protocol::is_in_doubt;
+using protocol::is_misrouted;
+using protocol::is_note;
+using protocol::without_mark;
 
-// How long a change of a client's state waits for a shard without a leader, and for a leader that does not answer.
-constexpr std::uint64_t kStateWaitMax_ms = 1000;
-constexpr std::uint64_t kStateSilenceMax_ms = 4000;
+constexpr std::size_t kSendStep = std::size_t{512} << 10;
 
 }  // namespace
 
 // ---- The client's side
 
 void ProxiedConnection::from_client(std::string_view bytes) {
-  if (to_client_.size() < kWholeMax) bytes_in_when_read_ = bytes_in_;
-  bytes_in_ += bytes.size();
-  input_ms_ = now_ms_;
+  client_.received(bytes.size(), now_ms_);
   if (stream_.is_raw()) {
     stream_.output.append(bytes);
     return;
@@ -35,13 +34,14 @@ void ProxiedConnection::from_client(std::string_view bytes) {
 }
 
 void ProxiedConnection::end_session() {
-  if (session_.end() && stream_.ahead == 0 && !stream_.is_raw()) stream_.output += WriteSession::kEndRequest;
+  if (session_.end() && stream_.ahead == 0 && !stream_.is_raw())
+    stream_.output += protocol::encode(protocol::EndSession{});
 }
 
 bool ProxiedConnection::sent_all() const {
-  const bool none_is_left =
-      (may_send() && !stream_.held_back) || (sent_is_stale_ && !settling() && requests_.unsent().empty());
-  return half_closed() && none_is_left && stream_.output.empty() && !session_.may_defer();
+  const bool none_is_left = (may_send() && !stream_.held_back && !stream_.throttled) ||
+                            (sent_is_stale_ && !settling() && requests_.unsent().empty());
+  return client_.half_closed() && none_is_left && stream_.output.empty() && !session_.may_defer();
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
@@ -50,11 +50,36 @@ bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
     if (begins_with_request(parser, requests_.unanswered())) return true;
   }
   const bool much = requests_.unanswered().size() > bytes_max;
-  return stream_.output.size() > bytes_max || (much && (!may_send() || !queue_.empty() || stream_.held_back));
+  return stream_.output.size() > bytes_max ||
+         (much && (!may_send() || !queue_.empty() || stream_.held_back || stream_.throttled));
 }
 
-bool ProxiedConnection::unread(std::size_t tolerated_bytes) const {
-  return to_client_.size() > std::max<std::uint64_t>({kUnreadMax, tolerated_bytes, bytes_in_ - bytes_in_when_read_});
+void ProxiedConnection::set_limits(const Limits& limits) {
+  const bool gets_turn = limits.forwards_long_request && !limits_.forwards_long_request;
+  limits_ = limits;
+  if (gets_turn) send_requests();
+}
+
+// Returns the least size of the incomplete request if that is long, and nothing else keeps it from being sent.
+std::size_t ProxiedConnection::size_of_long_request() const {
+  if (requests_.size() == 0 || routed_ || !queue_.empty() || stream_.held_back || !may_send()) return 0;
+  const std::size_t size = std::max(requests_.unsent().size(), stream_.parsed + stream_.parser.needed());
+  return size > kLongMessage ? size : 0;
+}
+
+void ProxiedConnection::trim_and_count(std::size_t kept, MemoryUse& use) {
+  const std::size_t long_request = size_of_long_request();
+  // `sent_` and `answered_` each keep the requests of a transaction.
+  const std::size_t copies = sent_.in_transaction() ? 2 : 0;
+  use.expected_request += (1 + copies) * long_request;
+  use.to_copy += copies * std::min(requests_.size(), ConnectionState::kTransactionMax);
+  (long_request != 0 ? use.partial_request : use.requests) += requests_.size();
+  use.requests += stream_.output.size();
+  use.partial_replies += stream_.partial.size();
+  use.replies += client_.output().size();
+  use.state += sent_.memory() + answered_.memory();
+  use.to_copy += sent_.memory() + answered_.memory() + (routed_ && !passes_parts_ ? stream_.partial.size() : 0);
+  use.idle += requests_.trim(kept) + trim_buffer(stream_.output, kept) + trim_buffer(client_.output(), kept);
 }
 
 void ProxiedConnection::set_client_unread(bool unread) {
@@ -71,23 +96,23 @@ void ProxiedConnection::set_client_unread(bool unread) {
 bool ProxiedConnection::may_send() const {
   if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   if (session_.needs_begin() && stream_.ahead == 0) return false;
-  return open() && !over_ && !stopped_ && stream_.steps.empty() && !settling() && !sent_is_stale_ &&
-         stream_.mode != Stream::Mode::kAwaitsReplication && !awaits_router();
+  return open() && !client_.closing() && !client_.stopped() && stream_.steps.empty() && !settling() &&
+         !sent_is_stale_ && stream_.mode != Stream::Mode::kAwaitsReplication && !awaits_router();
 }
 
-// Returns true for a CLIENT ONCE sent to a leader of release 76a1af7. Such a leader rejects it and would run the next
+// Returns true for a CLIENT ONCE sent to a leader of release 0.1.0. Such a leader rejects it and would run the next
 // command without the idempotency key, so the proxy sends nothing more and closes the connection after the error.
 bool ProxiedConnection::is_unsupported_id(const Request& request) const {
-  return handshake_.is_first_release() && request.command->id == CommandId::kClientOnce && !request.queued;
+  return !handshake_.dialect().has_client_once && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
 void ProxiedConnection::send_requests() {
-  if (stream_.successor && queue_.empty() && stream_.scanner.ended() && !over_) {
+  if (stream_.successor && queue_.empty() && stream_.scanner.ended() && !client_.closing()) {
     leader_ = *stream_.successor;
     return leave_leader();
   }
   if (stream_.is_raw()) return;
-  if (half_closed() && !must_stay_writable()) end_session();
+  if (client_.half_closed() && !must_stay_writable()) end_session();
   const bool begins = session_.needs_begin() && queue_.empty() && stream_.ahead == 0;
   if (begins) send_step({.request = session_.begin_request(misrouted_), .kind = Step::Kind::kMayFail});
   if (!may_send()) return;
@@ -98,7 +123,7 @@ void ProxiedConnection::send_requests() {
   bool whole = true;
   while (whole && may_send()) {
     if (stream_.ahead == 0) preface_at = std::min(preface_at, stream_.output.size());
-    const std::string_view left = requests_.unsent();
+    const std::string_view left = next_to_parse();
     const resp::RequestParser::Outcome outcome = stream_.parser.parse(left);
     if (outcome == resp::RequestParser::Outcome::kError) {
       if (!sends_only_whole()) stream_.mode = Stream::Mode::kMalformed;
@@ -111,6 +136,7 @@ void ProxiedConnection::send_requests() {
     stream_.held_back = whole && !send(stream_.parser.arguments(), taken);
     if (stream_.held_back) break;
     requests_.mark_sent(taken.size());
+    stream_.parsed = whole ? 0 : stream_.parsed - taken.size();
     if (!whole) {  // empty lines
       if (stream_.ahead < taken.size()) stream_.output.append(taken.substr(stream_.ahead));
       if (queue_.empty()) {
@@ -126,10 +152,22 @@ void ProxiedConnection::send_requests() {
   requests_.compact();
 }
 
+// The parser continues where it has stopped, so it must not get less than before.
+std::string_view ProxiedConnection::next_to_parse() {
+  const std::string_view unsent = requests_.unsent();
+  const std::size_t room = kSendStep - std::min(kSendStep, stream_.output.size());
+  const std::size_t size_max = limits_.sends_in_steps ? std::max(stream_.parsed, stream_.ahead + room) : SIZE_MAX;
+  stream_.parsed = std::min(unsent.size(), size_max);
+  stream_.throttled = stream_.parsed < unsent.size();
+  return unsent.substr(0, stream_.parsed);
+}
+
 // Forwards the beginning of an incomplete request, so that the leader's limits on request size apply. Holds back only a
 // short request that the proxy may have to replace with a substitute.
 void ProxiedConnection::send_unfinished() {
-  const std::string_view begun = requests_.unsent();
+  const std::string_view begun = requests_.unsent().substr(0, stream_.is_raw() ? SIZE_MAX : stream_.parsed);
+  const bool begins_long = stream_.ahead <= kLongMessage && begun.size() + stream_.parser.needed() > kLongMessage;
+  if (begins_long && !limits_.forwards_long_request && !routed_ && authenticated() && !stream_.is_raw()) return;
   const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
   if (!stream_.is_raw() && (may_be_exec || may_need_substitute(begun, stream_.parser.needed()))) return;
   if (stream_.ahead == 0 && !begun.empty()) stream_.output += session_.take_preface(/*confirms_all=*/true);
@@ -154,7 +192,7 @@ bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
     if (substitute.empty()) substitute = ConnectionState::substitute(*request.command, arguments);
   }
   if (!substitute.empty() && stream_.ahead > 0) {  // the leader already has a part of the original
-    over_ = true;
+    client_.close(CloseReason::kProtocolError);
     return true;
   }
   stream_.output.append(substitute.empty() ? raw.substr(stream_.ahead) : substitute);
@@ -184,23 +222,25 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
 void ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
   stream_.bytes_received += bytes.size();
-  while (!bytes.empty() && !wants_another() && !over_) {
+  while (!bytes.empty() && !wants_another() && !client_.closing()) {
     if (replicates() || (stream_.scanner.ended() && !begin_reply(bytes.front()))) {
-      to_client_.append(bytes);
+      client_.output().append(bytes);
       return;
     }
     const std::string_view part = bytes.substr(0, stream_.scanner.scan(bytes));
     bytes.remove_prefix(part.size());
     if (stream_.long_reply != Stream::LongReply::kNone) {
-      if (stream_.long_reply == Stream::LongReply::kShown) to_client_.append(part);
-      if (stream_.scanner.ended()) stream_.long_reply = Stream::LongReply::kNone;
+      pass_part(part);
     } else if (stream_.scanner.ended() && stream_.partial.empty()) {
       take(part);
     } else {
-      stream_.partial.append(part);
+      append_to(stream_.partial, part);
       if (stream_.scanner.ended()) {
-        take(std::exchange(stream_.partial, {}));
-      } else if (stream_.partial.size() > (session_.active() && !lacks_memory_ ? kWholeInSessionMax : kWholeMax)) {
+        collected_ = std::exchange(stream_.partial, {});
+        take(collected_);
+        std::string().swap(collected_);
+      } else if (stream_.partial.size() >
+                 std::max(kWholeMax, session_.active() || routed_ ? limits_.whole_reply_max : 0)) {
         begin_passing();
       }
     }
@@ -225,32 +265,51 @@ bool ProxiedConnection::begin_reply(char type) {
   return false;
 }
 
-// Starts forwarding a long, incomplete reply to the client, unless it is for the proxy or earlier replies are missing.
+// A reply cannot be passed on if it is for the proxy, or if earlier replies are missing.
+bool ProxiedConnection::can_pass_reply() const {
+  if (stream_.partial.empty() || is_note(stream_.partial)) return false;
+  if (is_push(stream_.partial)) return !routed_;
+  if (stream_.settled != 0 || queue_.empty()) return false;
+  return !routed_ || (passes_parts_ && outputs_.empty() && !queue_.front().has_parts);
+}
+
 void ProxiedConnection::begin_passing() {
-  if (routed_ || is_note(stream_.partial)) return;
-  if (is_push(stream_.partial)) {
-    to_client_.append(stream_.partial);
-    stream_.long_reply = Stream::LongReply::kShown;
-  } else if (stream_.settled == 0 && !queue_.empty()) {
-    stream_.long_reply = answer_front(stream_.partial) ? Stream::LongReply::kShown : Stream::LongReply::kSuppressed;
-  } else {
-    return;
+  if (!can_pass_reply()) return;
+  stream_.long_reply = Stream::LongReply::kShown;
+  collected_ = std::exchange(stream_.partial, {});
+  if (is_push(collected_)) {
+    show(collected_);
+  } else if (!answer_front(collected_)) {
+    stream_.long_reply = Stream::LongReply::kSuppressed;
   }
-  std::string().swap(stream_.partial);
+  std::string().swap(collected_);
+}
+
+void ProxiedConnection::pass_part(std::string_view part) {
+  const bool is_last = stream_.scanner.ended();
+  if (routed_) {
+    outputs_.push_back({Output::Kind::kPart, std::string(part.substr(0, part.size() - (is_last ? 1 : 0)))});
+    if (is_last) outputs_.push_back({Output::Kind::kReply, std::string(1, part.back())});
+  } else if (stream_.long_reply == Stream::LongReply::kShown) {
+    append_to(client_.output(), part);
+  }
+  if (is_last) stream_.long_reply = Stream::LongReply::kNone;
 }
 
 void ProxiedConnection::take(std::string_view reply) {
-  if (own_error_in(reply).starts_with(kDismissed)) {
-    over_ = true;
+  if (stream_.paused && !is_note(reply) && !is_push(reply)) stream_.paused = false;
+  const bool may_be_error = reply.front() == '-' || protocol::has_mark(reply);
+  if (may_be_error && protocol::refusal_in(own_error_in(reply)) == protocol::Refusal::kClosed) {
+    client_.close(CloseReason::kClosedByNode);
   } else if (is_note(reply)) {
-    on_note(Note(reply));
+    on_note(protocol::Note(reply));
   } else if (is_push(reply)) {
     push(reply);
   } else if (handshake_.pending()) {
     on_handshake_reply(without_mark(reply));
   } else if (!stream_.steps.empty()) {
     on_step_reply(reply);
-  } else if (reply == kDeferred) {
+  } else if (protocol::is_deferred(reply)) {
     on_deferral();
   } else if (stream_.settled > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
     session_.active() ? on_refusal(reply) : settle(queue_[stream_.settled], reply);
@@ -264,15 +323,16 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
   if (handshake_.pending() || matcher_.incomplete()) return false;
   if (stream_.steps.empty() && stream_.settled == queue_.size()) return true;
   if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
-  if (reply.front() == '>') return !kind_of(reply).ends_with("subscribe");
-  return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() && kind_of(reply).ends_with("message");
+  if (reply.front() == '>') return !protocol::first_element(reply).ends_with("subscribe");
+  return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() &&
+         protocol::first_element(reply).ends_with("message");
 }
 
 // Returns the error in a reply that the node itself has made, or an empty string. An older release marks only a few of
 // those, so any of its errors counts.
 std::string_view ProxiedConnection::own_error_in(std::string_view reply) const {
-  if (reply.front() == '-') return handshake_.is_on_link() ? std::string_view() : reply;
-  return reply.front() == '|' && reply.starts_with(kNodeSpeaks) ? without_mark(reply) : std::string_view();
+  if (reply.front() == '-') return handshake_.dialect().marks_refusals ? std::string_view() : reply;
+  return protocol::has_mark(reply) ? without_mark(reply) : std::string_view();
 }
 
 // Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
@@ -281,8 +341,9 @@ bool ProxiedConnection::refuses(const Request& request, std::string_view reply) 
   const std::string_view error = own_error_in(reply);
   if (error.empty()) return false;
   if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
-  if (is_redirect(error)) {
-    return error.size() < reply.size() || handshake_.is_first_release() || !commands::is_script_call(*request.command);
+  if (handshake_.dialect().is_redirect(reply)) {
+    return error.size() < reply.size() || !handshake_.dialect().has_client_once ||
+           !commands::is_script_call(*request.command);
   }
   if (!is_in_doubt(error)) return false;
   // A read that goes through the log can get INDOUBT too. A second one in a term is final.
@@ -300,21 +361,23 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   if (request.discards && reply.front() != '-') {
     reply = cancelled = answered_.reply_to_cancelled_exec();
   } else if (request.discards) {
-    over_ = true;  // the user may not run DISCARD, so the transaction is still open at the leader
+    client_.close(CloseReason::kStateLost);  // the user may not run DISCARD, so the transaction stays open
   }
   if (misrouted || request.command->id == CommandId::kClientProxied) misrouted_ = misrouted;
   if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
   const ReplyMatcher::Verdict verdict =
       matcher_.take(answered_, *request.command, requests_.unanswered().substr(0, request.size), without_mark(reply));
-  if (verdict.shown) to_client_.append(reply);
+  if (is_in_doubt(reply)) ++doubts_;
+  if (!matcher_.incomplete()) session_.answered(reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
-  if (!verdict.shown && (request.discards || is_in_doubt(reply))) over_ = true;
+  if (!verdict.shown && (request.discards || is_in_doubt(reply))) client_.close(CloseReason::kHiddenError);
   if (verdict.failed) sent_is_stale_ = true;
+  if (verdict.shown) show(reply);
   if (matcher_.incomplete()) return verdict.shown;
-  end_output(Output::Kind::kReply);
-  session_.answered(reply);
-  if (request.command->id == CommandId::kQuit && !verdict.failed) over_ = true;
-  if (is_unsupported_id(request)) over_ = true;
+  end_output(stream_.long_reply == Stream::LongReply::kNone ? Output::Kind::kReply : Output::Kind::kPart);
+  client_.answered(request.size, commands::may_block(*request.command) && !request.queued);
+  if (request.command->id == CommandId::kQuit && !verdict.failed) client_.close(CloseReason::kClientLeft);
+  if (is_unsupported_id(request)) client_.close(CloseReason::kOldRelease);
   if (asks_for_stream(*request.command)) stream_.cancel_replication();
   requests_.mark_answered(request.size);
   queue_.pop_front();
@@ -326,9 +389,16 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
 }
 
 void ProxiedConnection::push(std::string_view message) {
-  to_client_.append(message);
   session_.pushed(message);
+  show(message);
   if (!message.empty()) end_output(Output::Kind::kPush);
+}
+
+// Adds to the client's output. A collected reply is moved there, so the caller must not use its bytes afterwards.
+void ProxiedConnection::show(std::string_view reply) {
+  const bool is_collected = reply.data() == collected_.data() && reply.size() == collected_.size();
+  if (is_collected) return move_to_end(client_.output(), std::exchange(collected_, {}));
+  append_to(client_.output(), reply);
 }
 
 // Continues with the oldest unanswered request, in the state that the answered ones have left.
@@ -339,7 +409,7 @@ void ProxiedConnection::rewind() {
 }
 
 void ProxiedConnection::check_invariants() const {
-  if (over_) return;
+  if (client_.closing()) return;
   ensure(stream_.ahead <= requests_.unsent().size(), "the leader has only what the client has sent");
   ensure(queue_.empty() != requests_.any_in_flight(), "the queue has the requests that are sent and unanswered");
   ensure(stream_.settled == 0 || stream_.settled < queue_.size(),
@@ -364,7 +434,8 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
   switch (const Handshake::Outcome outcome = handshake_.on_reply(reply, answered_, oldest_.interrupted)) {
     case Handshake::Outcome::kAccepted:
       // A node holds a handshake during an election. If it wins, only its term shows that the leader has changed.
-      if (gave_up_ && phase_ == Phase::kFirstContact && handshake_.term() > expected_term_) return leave_leader();
+      if (client_.gave_up() && phase_ == Phase::kFirstContact && handshake_.term() > expected_term_)
+        return leave_leader();
       phase_ = Phase::kOpen;
       has_refused_ = false;
       if (deferred_state_ == DeferredState::kUnsent) deferred_state_ = DeferredState::kRestored;
@@ -377,25 +448,28 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       note_leader(reply);
       return leave_leader();
     case Handshake::Outcome::kRejected:
-    case Handshake::Outcome::kClose:
       answer_abandoned();
-      if (outcome == Handshake::Outcome::kRejected) push(reply);
-      over_ = true;
+      push(reply);
+      return client_.close(CloseReason::kRejected);
+    case Handshake::Outcome::kDismissed:
+    case Handshake::Outcome::kStateLost:
+      answer_abandoned();
+      client_.close(outcome == Handshake::Outcome::kDismissed ? CloseReason::kClosedByNode : CloseReason::kStateLost);
   }
 }
 
 void ProxiedConnection::rebuild() {
-  ConnectionState::Move move{.knows_watches = handshake_.knows_watches(),
-                             .repeats_watches = handshake_.sends_notes() && departure_ != Departure::kLost,
+  ConnectionState::Move move{.knows_watches = handshake_.dialect().restores_watches,
+                             .repeats_watches = handshake_.dialect().sends_notes && departure_ != Departure::kLost,
                              .gap_ms = {}};
-  move.reports_lost_watches = routed_ && handshake_.sends_notes() && authenticated();
-  if (handshake_.sends_notes() && gap_) move.gap_ms = now_ms_ - gap_->began_ms;
+  move.reports_lost_watches = routed_ && handshake_.dialect().sends_notes && authenticated();
+  if (handshake_.dialect().sends_notes && gap_) move.gap_ms = now_ms_ - gap_->began_ms;
   if (gap_) move.bytes_received = std::exchange(gap_->bytes_received, std::nullopt);
-  if (!handshake_.is_on_link()) move.bytes_received.reset();
+  if (!handshake_.dialect().marks_refusals) move.bytes_received.reset();
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, requests_.unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
-  session_.connected(handshake_.has_sessions());  // `send_requests` begins it, as the last step
+  session_.connected(handshake_.dialect().has_sessions);  // `send_requests` begins it, as the last step
   if (stream_.steps.empty()) finish_rebuild();
 }
 
@@ -405,7 +479,7 @@ void ProxiedConnection::send_step(Step step) {
 }
 
 void ProxiedConnection::on_step_reply(std::string_view reply) {
-  if (is_misrouted(reply) || is_redirect(without_mark(reply))) {
+  if (is_misrouted(reply) || handshake_.dialect().is_redirect(reply)) {
     if (is_misrouted(reply)) answered_.break_watch();  // a watched key has moved to another shard
     note_leader(reply);
     return leave_leader();
@@ -416,10 +490,15 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
   if (awaits_outcome()) return on_outcome(reply);
   session_.on_step_reply(reply);
   // Close the client if its state cannot be restored: after a password change, it must not continue as another user.
-  if (reply.front() == '-' && kind != Step::Kind::kMayFail) over_ = true;
-  if (kind == Step::Kind::kWatchCheck && reply != ":0\r\n") answered_.break_watch();
-  if (kind == Step::Kind::kWatchCheck && reply == ":2\r\n") answered_.note_leader_aborts();
-  if (stream_.steps.empty() && !over_) finish_rebuild();
+  if (reply.front() == '-' && kind != Step::Kind::kMayFail) {
+    client_.close(kind == Step::Kind::kMessageCheck ? CloseReason::kMissedMessage : CloseReason::kStateLost);
+  }
+  if (kind == Step::Kind::kWatchCheck) {
+    const protocol::WatchCheck check = protocol::parse_watch_check(reply);
+    if (check != protocol::WatchCheck::kUnchanged) answered_.break_watch();
+    if (check == protocol::WatchCheck::kLeaderAborts) answered_.note_leader_aborts();
+  }
+  if (stream_.steps.empty() && !client_.closing()) finish_rebuild();
 }
 
 // The function also runs after a session was renewed at the same leader.
@@ -434,93 +513,34 @@ void ProxiedConnection::finish_rebuild() {
 }
 
 // Handles a push message from the leader to the proxy. Unknown kinds are ignored, so that later releases can add some.
-void ProxiedConnection::on_note(const Note& note) {
+void ProxiedConnection::on_note(const protocol::Note& note) {
+  using namespace protocol::note;
   const bool about_oldest = stream_.settled == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
-  if (note.kind() == "transfer") {
+  if (note.as<Transfer>()) {
     stream_.transferring = true;
-  } else if (note.kind() == "moved") {
-    stream_.successor = note.word(2);
-  } else if (note.kind() == "renew") {
+  } else if (const auto moved = note.as<Moved>()) {
+    stream_.successor = moved->leader;
+  } else if (note.as<Paused>()) {
+    stream_.paused = true;
+  } else if (note.as<Renew>()) {
     session_.renew();
-  } else if (note.kind() == "blocked" && about_oldest) {
+  } else if (note.as<Blocked>() && about_oldest) {
     oldest_.blocked = true;
-  } else if (note.kind() == "rank" && about_oldest) {
-    oldest_.rank = note.number(2);
-  } else if (note.kind() == "retry-as" && about_oldest) {
-    oldest_.retry_as = note.word(2);
+  } else if (const auto rank = note.as<Rank>(); rank && about_oldest) {
+    oldest_.rank = rank->rank;
+  } else if (const auto retry = note.as<RetryAs>(); retry && about_oldest) {
+    oldest_.retry_as = retry->request;
     oldest_.blocked = true;
-  } else if (note.kind() == "watched") {
-    answered_.watched_at(note.number(2), note.number(3));
-  } else if (note.kind() == "watches") {
-    answered_.describe_watches(note.word(2));
-  } else if (note.kind() == "verified") {
-    answered_.watches_verified(note.number(2));
-  } else if (note.kind() == "invalidations") {
+  } else if (const auto watched = note.as<Watched>()) {
+    answered_.watched_at(watched->index, watched->expiry_ms);
+  } else if (const auto watches = note.as<Watches>()) {
+    answered_.describe_watches(watches->description);
+  } else if (const auto verified = note.as<Verified>()) {
+    answered_.watches_verified(verified->index);
+  } else if (note.as<Invalidations>()) {
     answered_.receive_invalidations();
     if (std::exchange(deferred_state_, DeferredState::kNone) != DeferredState::kNone) push(answered_.cache_flush());
   }
-}
-
-// ---- Several shards
-
-// The router could otherwise answer a client that its own leader does not list yet, and that CLIENT KILL would miss.
-bool ProxiedConnection::can_hand_over() const {
-  if (awaits_router() && !(open() && stream_.steps.empty())) return false;
-  return queue_.empty() && abandoned_.empty() && stream_.ahead == 0 && !stream_.is_raw() &&
-         stream_.long_reply == Stream::LongReply::kNone && !over_ && !half_closed();
-}
-
-ProxiedConnection::Handover ProxiedConnection::hand_over() {
-  ensure(can_hand_over(), "a client is handed over only between requests");
-  Handover handover{std::string(requests_.unanswered()), std::exchange(to_client_, {}), answered_.take_reply_mode()};
-  auto parser = resp::RequestParser::without_limits();
-  if (!oldest_.retry_as.empty() && parser.parse(handover.requests) == resp::RequestParser::Outcome::kRequest) {
-    handover.requests.replace(0, parser.consumed(), oldest_.retry_as);
-  }
-  sent_ = answered_;
-  requests_ = {};
-  stream_.parser = resp::RequestParser::without_limits();
-  oldest_ = {};
-  awaits_router_until_ms_ = 0;
-  routed_ = true;
-  return handover;
-}
-
-void ProxiedConnection::belong_to(const ProxiedConnection& first) {
-  handshake_.share_id(first.handshake_);
-  routed_ = true;
-}
-
-void ProxiedConnection::assume_login(const ConnectionState& state) {
-  ensure(!open(), "an open connection changes its state by requests");
-  answered_.copy_login(state);
-  sent_ = answered_;
-}
-
-bool ProxiedConnection::defer_state_if_silent() {
-  if (over_ || planted::is(planted::Bug::kSubscriberNeedsAllShards)) return false;
-  if (open() && now_ms_ >= std::max(input_ms_, last_input_ms_) + kStateSilenceMax_ms && can_move()) lost();
-  if (open() || over_ || (deferred_state_ != DeferredState::kUnsent && now_ms_ < input_ms_ + kStateWaitMax_ms))
-    return false;
-  answered_.defer();
-  auto parser = resp::RequestParser::without_limits();
-  while (begins_with_request(parser, requests_.unanswered())) {
-    answered_.apply(*commands::find_command(parser.arguments()), parser.arguments());
-    requests_.mark_answered(parser.consumed());
-  }
-  requests_.compact();
-  sent_ = answered_;
-  deferred_state_ = DeferredState::kUnsent;
-  return true;
-}
-
-void ProxiedConnection::break_watch() {
-  answered_.break_watch();
-  sent_.break_watch();
-}
-
-void ProxiedConnection::end_output(Output::Kind kind) {
-  if (routed_) outputs_.push_back({kind, std::exchange(to_client_, {})});
 }
 
 }  // namespace redraft::proxy

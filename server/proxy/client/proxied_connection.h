@@ -12,6 +12,7 @@
 
 #include "resp/parser.h"
 #include "resp/reply_scanner.h"
+#include "server/proxy/client/client_side.h"
 #include "server/proxy/client/connection_state.h"
 #include "server/proxy/client/handshake.h"
 #include "server/proxy/client/reply_matcher.h"
@@ -19,10 +20,11 @@
 #include "server/proxy/client/sent_request.h"
 #include "server/proxy/client/write_session.h"
 #include "server/proxy/legacy/id_resends.h"
+#include "server/proxy/memory/client_memory.h"
+#include "server/proxy_protocol/notes.h"
+#include "server/proxy_protocol/refusals.h"
 
 namespace redraft::proxy {
-
-class Note;
 
 // The protocol logic for one client of the proxy and its connection to the leader. This class only consumes and
 // produces bytes, and has no sockets or clock. The leader may change at any time. Requests that the old leader
@@ -32,16 +34,11 @@ class Note;
 // (docs/internals/decisions/0018-proxy-connections.md).
 class ProxiedConnection {
  public:
-  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;  // longer replies are passed on as they arrive
-  // With a session this limit applies instead, because a failover must not cut a reply that the client has begun to
-  // get.
-  static constexpr std::size_t kWholeInSessionMax = std::size_t{64} << 20;
-  static constexpr std::size_t kUnreadMax = std::size_t{1} << 20;
-  // Without a leader, this many bytes of requests are read ahead, and refused in one call of `give_up`. Some clients,
-  // such as redis-cli --pipe, need quadratic time for a large backlog of replies.
+  static constexpr std::size_t kWholeMax = std::size_t{64}
+                                           << 10;  // without a session, longer replies are passed on as they arrive
+  // Without a leader, this many bytes of requests are read ahead, and refused in one call of `refuse_waiting`. Some
+  // clients, such as redis-cli --pipe, need quadratic time for a large backlog of replies.
   static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
-  // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
-  static constexpr std::uint64_t kImmediateClose_ms = 20;
 
   explicit ProxiedConnection(ClientOrigin origin) : handshake_(std::move(origin)) {}
   ProxiedConnection(const ProxiedConnection&) = delete;
@@ -51,37 +48,50 @@ class ProxiedConnection {
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
   // Follows proxy-retry-writes.
   void set_retries_writes(bool retries) {
-    if (!half_closed()) session_.set_wanted(retries);
+    if (!client_.half_closed()) session_.set_wanted(retries);
   }
 
   // ---- The client's side
+  [[nodiscard]] ClientSide& client() { return client_; }
+  [[nodiscard]] const ClientSide& client() const { return client_; }
   void from_client(std::string_view bytes);
   // Records that the client has half-closed its connection. Its requests are no longer resent to another leader,
   // because a client that has given up on a write may have made a newer one elsewhere. They are still resent after a
   // leadership transfer if the client closed right after sending, since that client has not given up on anything.
   void hang_up();
-  // For the router, which keeps its connections open after the client has closed.
-  void note_gave_up() { gave_up_ = true; }
-  [[nodiscard]] bool half_closed() const { return half_closed_; }
   // Returns true if the client has half-closed and all its requests have been sent, so that the connection to the
   // leader can be half-closed too.
   [[nodiscard]] bool sent_all() const;
   // Tells the leader that the client has gone. Call it before closing that connection, and then send `to_leader`.
   void end_session();
-  [[nodiscard]] std::string& to_client() { return to_client_; }
   // Returns true if more than `bytes_max` bytes of requests are unanswered, so reading from the client has to pause.
   [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader = true) const;
-  // Returns the number of bytes of requests and replies that this object buffers.
-  [[nodiscard]] std::size_t held() const {
-    return requests_.size() + stream_.output.size() + to_client_.size() + stream_.partial.size() + sent_.memory() +
-           answered_.memory();
+  // Returns true if the client has closed, and its oldest request must not run any more.
+  [[nodiscard]] bool is_abandoned_by(const ClientSide& client) const;
+  // Returns true if a request has been sent whose reply the client has not got in full.
+  [[nodiscard]] bool awaits_reply() const {
+    return !queue_.empty() || awaits_outcome() || stream_.long_reply != Stream::LongReply::kNone;
   }
-  void free_empty_buffers() {
-    if (requests_.size() == 0) requests_.shrink_to_fit();
-    if (stream_.output.empty()) stream_.output.shrink_to_fit();
-  }
-  // Returns true if the client's connection must be closed once `to_client` has been written.
-  [[nodiscard]] bool over() const { return over_; }
+  // Returns the number of -INDOUBT replies since the last call.
+  [[nodiscard]] std::uint64_t take_doubts() { return std::exchange(doubts_, 0); }
+
+  // ---- Memory
+  struct Limits {
+    // In a session a reply is collected up to this size, because a failover must not cut one that the client has begun
+    // to get.
+    std::size_t whole_reply_max = SIZE_MAX;
+    // The beginning of a long request waits for the client's turn. A leader that has it would wait for the rest.
+    bool forwards_long_request = true;
+    bool sends_in_steps = false;  // the requests are not copied to `to_leader` all at once
+  };
+  void set_limits(const Limits& limits);
+  // Frees the empty buffers that are larger than `kept`, and adds this object's memory to `use`.
+  void trim_and_count(std::size_t kept, MemoryUse& use);
+  [[nodiscard]] bool collects_long_reply() const { return stream_.partial.size() > kLongMessage; }
+  // Returns true if the client could get the beginning of the incomplete reply now.
+  [[nodiscard]] bool can_pass_reply() const;
+  // Returns true if `send_requests` has more to send once `to_leader` is empty.
+  [[nodiscard]] bool is_throttled() const { return stream_.throttled; }
 
   // ---- Dismissing the client (docs/internals/decisions/0035-orderly-stop.md)
   // Returns true if all requests are answered, and no transaction is open.
@@ -90,22 +100,15 @@ class ProxiedConnection {
   [[nodiscard]] bool has_blocked() const;
   // Returns true if the oldest request is SHUTDOWN, which ends with the leader's process.
   [[nodiscard]] bool awaits_shutdown() const;
-  // Sends no more requests, and withdraws a blocked one. The connection is over when each request has either got its
+  // Sends no more requests, and withdraws a blocked one. The client is closed when each request has either got its
   // reply or will never run. Call it again after each event until then.
   void stop();
-  [[nodiscard]] bool stopped() const { return stopped_; }
 
   // ---- The leader's side
   // Sets the term of the leader that is known when the client arrives, or 0 if none is.
   void expect_term(std::uint64_t term) { expected_term_ = term; }
-  //
-  // Returns true if the client is not reading its replies, so that reading from the leader has to pause. Unread replies
-  // are tolerated up to the size of the client's requests, since libraries write a whole pipeline before they read.
-  [[nodiscard]] bool unread(std::size_t tolerated_bytes = 0) const;
   // Tells whether the client is not reading its replies. With several shards only the router knows that.
   void set_client_unread(bool unread);
-  // While memory is lacking, a long reply is passed on as it arrives, also in a session.
-  void set_lacks_memory(bool lacks) { lacks_memory_ = lacks; }
   // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
   [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
   // Call this when a connection to the presumed leader has been established. Only a connection to an older
@@ -121,7 +124,7 @@ class ProxiedConnection {
   void closed();
   // Call this when the link was closed or reset, which says nothing about this client.
   void link_broken();
-  // Call this when another group has taken the shard's place. Writes in flight get INDOUBT, and the connection is over.
+  // Call this when another group has taken the shard's place. Writes in flight get INDOUBT, and the client is closed.
   void shard_replaced();
   // Returns true if the connection has no leader, or waits for a reply for longer than usual.
   [[nodiscard]] bool is_stalled() const;
@@ -145,19 +148,22 @@ class ProxiedConnection {
   [[nodiscard]] bool can_move() const;
   // Returns true if the client has had a leader, and waits for no reply or message.
   [[nodiscard]] bool is_idle() const {
-    return handshake_.term() != 0 && requests_.unanswered().empty() && !half_closed() && !answered_.subscribed() &&
-           answered_.cache_flush().empty() && !answered_.is_watching();
+    return handshake_.term() != 0 && requests_.unanswered().empty() && !client_.half_closed() &&
+           !answered_.subscribed() && answered_.cache_flush().empty() && !answered_.is_watching();
   }
   // Returns true if the client is a Redis replica or a backup tool that is reading a stream from the node.
   [[nodiscard]] bool replicates() const { return stream_.mode == Stream::Mode::kReplicating; }
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
-  // is answered normally.
-  void give_up(std::string_view why);
+  // is answered normally. Returns the number of refusals.
+  std::size_t refuse_waiting(std::string_view why);
+  // Records that the link to the leader is failing.
+  void note_cut_off();
 
-  // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of `to_client`.
+  // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of the output.
   struct Output {
     enum class Kind : std::uint8_t {
       kReply,  // the whole reply to one request
+      kPart,   // of a long reply that is passed on as it arrives; its last byte follows as kReply
       kPush,
       kRetryAs,  // the request to send in place of the one whose reply follows
     };
@@ -186,6 +192,10 @@ class ProxiedConnection {
   void note_unreachable() {
     if (phase_ == Phase::kFirstContact) phase_ = Phase::kSearching;
   }
+  // Answers all waiting requests as the shard's leader would, after their first slot has moved to another shard.
+  void misroute_waiting(const protocol::Misrouted& hint);
+  // Allows kPart for the reply to the oldest request.
+  void set_passes_parts(bool passes) { passes_parts_ = passes; }
   void break_watch();
   [[nodiscard]] std::vector<Output>& outputs() { return outputs_; }
   [[nodiscard]] const ConnectionState& state() const { return answered_; }
@@ -211,7 +221,7 @@ class ProxiedConnection {
   enum class Departure : std::uint8_t {
     kUnplanned,
     kPlanned,  // the leader had announced a transfer
-    kLost,     // it broke or timed out, and no leader has the connection's state yet
+    kLost,     // it broke, timed out or could not be made, and no leader has the connection's state yet
   };
   // What a shard still lacks of the state that the client has changed while the shard did not answer.
   enum class DeferredState : std::uint8_t {
@@ -255,6 +265,7 @@ class ProxiedConnection {
 
     Mode mode = Mode::kParsing;
     bool transferring = false;
+    bool paused = false;                   // CLIENT PAUSE holds the oldest request or step
     std::optional<std::string> successor;  // the next leader, once the node has named it in a note
 
     resp::RequestParser parser = resp::RequestParser::without_limits();
@@ -262,6 +273,8 @@ class ProxiedConnection {
     std::deque<Step> steps;  // sent and unanswered requests that restore the connection's state
     std::size_t ahead = 0;   // bytes of the next, incomplete request that have already been sent
     bool held_back = false;  // the session keeps the next complete request from being sent
+    std::size_t parsed = 0;  // bytes of that request that the parser has seen
+    bool throttled = false;  // more has arrived than that, because of Limits::sends_in_steps
 
     // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
     // to a later request proves that they have all arrived.
@@ -280,12 +293,16 @@ class ProxiedConnection {
     return !queue_.empty() && commands::may_block(*queue_.front().command) && !queue_.front().queued;
   }
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
+  [[nodiscard]] std::string_view next_to_parse();
+  [[nodiscard]] std::size_t size_of_long_request() const;
   void send_unfinished();
   [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
   [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size,
                                  bool recorded = false);
   [[nodiscard]] bool begin_reply(char type);
   void begin_passing();
+  void pass_part(std::string_view part);
+  void show(std::string_view reply);
   void take(std::string_view reply);
   [[nodiscard]] bool is_push(std::string_view reply) const;
   [[nodiscard]] std::string_view own_error_in(std::string_view reply) const;
@@ -301,33 +318,27 @@ class ProxiedConnection {
   void send_step(Step step);
   void on_step_reply(std::string_view reply);
   void finish_rebuild();
-  void on_note(const Note& note);
+  void on_note(const protocol::Note& note);
   void on_deferral();
   [[nodiscard]] bool must_stay_writable() const;
   void on_refusal(std::string_view reply);
   void note_leader(std::string_view refusal);
-  [[nodiscard]] bool too_late() const { return half_closed_ && (gave_up_ || departure_ != Departure::kPlanned); }
-  [[nodiscard]] bool ends_with_leader() const;
+  [[nodiscard]] bool too_late() const {
+    return client_.half_closed() && (client_.gave_up() || departure_ != Departure::kPlanned);
+  }
+  [[nodiscard]] std::optional<CloseReason> cost_of_leaving() const;
   void leave_leader();
   void on_outcome(std::string_view reply);
   void answer_abandoned();
   void answer_whole(std::string_view reply);
   void answer_unsent(std::string_view refusal);
+  [[nodiscard]] const Request* queue_next_waiting(resp::RequestParser& parser);
 
   void settle(Request& request, std::string_view reply);
   [[nodiscard]] bool resends_by_id(const Request& request) const;
 
   std::uint64_t now_ms_ = 0;
-  bool stopped_ = false;
-  bool over_ = false;
-
-  // The client.
-  bool half_closed_ = false;
-  bool gave_up_ = false;        // it has closed after waiting for a reply, and not right after sending
-  std::uint64_t input_ms_ = 0;  // when the client last sent something
-  std::uint64_t bytes_in_ = 0;
-  std::uint64_t bytes_in_when_read_ = 0;
-  std::string to_client_;
+  ClientSide client_;
 
   // The leader, and the search for the next one.
   Phase phase_ = Phase::kFirstContact;
@@ -337,7 +348,7 @@ class ProxiedConnection {
   Stream stream_;
   std::uint64_t last_input_ms_ = 0;
   std::string leader_;
-  bool has_refused_ = false;  // `give_up` has answered a request since the last accepted handshake
+  bool has_refused_ = false;  // `refuse_waiting` has answered a request since the last accepted handshake
   std::optional<Gap> gap_;
 
   // The requests.
@@ -353,10 +364,13 @@ class ProxiedConnection {
   ConnectionState answered_;  // the connection's state after the answered requests
   // A request has failed, so `sent_` is wrong. Nothing more is sent until all sent requests are answered.
   bool sent_is_stale_ = false;
-  bool lacks_memory_ = false;
+  Limits limits_;
+  std::string collected_;  // the reply that is being taken, if it has arrived in several parts
+  std::uint64_t doubts_ = 0;
 
   // Several shards.
   bool routed_ = false;
+  bool passes_parts_ = false;
   bool misrouted_ = false;  // a request was for another shard, and the router has not resumed the connection since
   DeferredState deferred_state_ = DeferredState::kNone;
   std::uint64_t awaits_router_until_ms_ = 0;

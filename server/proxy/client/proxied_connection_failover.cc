@@ -7,8 +7,8 @@
 #include "base/planted.h"
 #include "resp/writer.h"
 #include "server/proxy/client/proxied_connection.h"
+#include "server/proxy/client/reply_kinds.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
 
 namespace redraft::proxy {
 namespace {
@@ -25,16 +25,28 @@ constexpr std::string_view kInDoubt =
     "-INDOUBT outcome unknown: the connection to the leader was lost, and the write may or may not take effect\r\n";
 constexpr std::string_view kOvertaken =
     "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
-constexpr std::string_view kTooLate = "The command did not run: the leader changed after the client had disconnected";
+constexpr std::string_view kTooLate =
+    "The command did not run: the client had disconnected before the leader could be reached";
 
 }  // namespace
 
 void ProxiedConnection::hang_up() {
-  half_closed_ = true;
-  gave_up_ = gave_up_ || now_ms_ > input_ms_ + kImmediateClose_ms;
+  client_.hang_up(now_ms_);
   if (!must_stay_writable()) end_session();
-  if (searching() && too_late()) return give_up(kTooLate);
+  if (searching() && too_late()) refuse_waiting(kTooLate);
   send_requests();
+}
+
+bool ProxiedConnection::is_abandoned_by(const ClientSide& client) const {
+  if (!client.half_closed()) return false;
+  return searching() ? client.gave_up() || departure_ == Departure::kLost : client.gave_up() && stream_.paused;
+}
+
+// A client that closes now cannot count on its requests running before those of its next connection.
+void ProxiedConnection::note_cut_off() {
+  note_unreachable();
+  departure_ = Departure::kLost;
+  if (too_late()) refuse_waiting(kTooLate);
 }
 
 // Returns true while the proxy may have to resend requests of a client that has half-closed its connection. The leader
@@ -56,11 +68,10 @@ bool ProxiedConnection::awaits_shutdown() const {
 
 // Closing the stream withdraws a blocked pop. As after a failover, the leader then tells whether it was served first.
 void ProxiedConnection::stop() {
-  stopped_ = true;
-  if (has_blocked() && planted::is(planted::Bug::kPopClosedWithoutOutcome)) over_ = true;
-  if (has_blocked() && !over_) lost();
-  const bool awaits_reply = !queue_.empty() || awaits_outcome() || stream_.long_reply != Stream::LongReply::kNone;
-  over_ = over_ || (!awaits_reply && stream_.steps.empty());
+  client_.stop();
+  if (has_blocked() && planted::is(planted::Bug::kPopClosedWithoutOutcome)) client_.close(CloseReason::kProxyStopping);
+  if (has_blocked() && !client_.closing()) lost();
+  if (!awaits_reply() && stream_.steps.empty()) client_.close(CloseReason::kProxyStopping);
 }
 
 // The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
@@ -71,20 +82,20 @@ void ProxiedConnection::on_deferral() {
   queue_.clear();
   stream_.parser = resp::RequestParser::without_limits();
   stream_.held_back = false;
+  stream_.parsed = 0;
   stream_.cancel_replication();
   rewind();
-  over_ = !answered_.keeps_transaction();
-  if (over_) return;
-  send_step({.request = std::string(WriteSession::kRetryRequest)});
+  if (!answered_.keeps_transaction()) return client_.close(CloseReason::kStateLost);
+  send_step({.request = protocol::encode(protocol::Retry{})});
   for (Step& step : answered_.rebuild_after_deferral()) send_step(std::move(step));
 }
 
 // Leaves the leader of a session at its first refusal. A node that has redirected a request runs no later one.
 void ProxiedConnection::on_refusal(std::string_view reply) {
   note_leader(reply);
-  const bool in_doubt = is_in_doubt(without_mark(reply));
+  const bool in_doubt = protocol::is_in_doubt(reply);
   if (in_doubt) oldest_.doubted_term = term();
-  const std::size_t not_run = in_doubt ? 0 : is_misrouted(reply) ? 1 : queue_.size();
+  const std::size_t not_run = in_doubt ? 0 : protocol::is_misrouted(reply) ? 1 : queue_.size();
   for (std::size_t i = 0; i < not_run; ++i) queue_[i].in_doubt = false;
   leave_leader();
 }
@@ -93,20 +104,21 @@ void ProxiedConnection::on_refusal(std::string_view reply) {
 // leader can tell what has run, so the proxy waits for the node's reply to every request.
 void ProxiedConnection::settle(Request& request, std::string_view reply) {
   if (!refuses(request, reply)) {
-    over_ = request.has_parts &&
-            without_mark(reply).front() != '-';  // only the oldest request's multi-part reply can be matched
+    // Only the oldest request's multi-part reply can be matched.
+    if (request.has_parts && protocol::without_mark(reply).front() != '-') client_.close(CloseReason::kReplyCut);
     request.in_doubt = (request.queued ? reply != "+QUEUED\r\n" : request.in_doubt) &&
-                       !is_error_without_effect(*request.command, without_mark(reply)) && !is_misrouted(reply);
+                       !is_error_without_effect(*request.command, protocol::without_mark(reply)) &&
+                       !protocol::is_misrouted(reply);
     request.reply = reply;
   } else {
     note_leader(reply);
-    const bool in_doubt = is_in_doubt(without_mark(reply));
+    const bool in_doubt = protocol::is_in_doubt(reply);
     request.in_doubt = request.in_doubt && in_doubt;
     if (in_doubt && stream_.settled == 0 && std::exchange(oldest_.doubted_term, term()) != term()) {
       oldest_.doubted_ms = now_ms_;
     }
   }
-  if (++stream_.settled == queue_.size() && !over_) leave_leader();
+  if (++stream_.settled == queue_.size() && !client_.closing()) leave_leader();
 }
 
 // Returns true if a request that has got INDOUBT is sent again under its CLIENT ONCE id.
@@ -117,25 +129,29 @@ bool ProxiedConnection::resends_by_id(const Request& request) const {
 }
 
 void ProxiedConnection::note_leader(std::string_view refusal) {
-  leader_ = address_in_redirect(refusal).value_or(stream_.successor.value_or(""));
-  if (is_misrouted(refusal) && !routed_) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
+  const std::optional<protocol::Moved> moved = protocol::Moved::parse(refusal);
+  leader_ = moved ? moved->address : stream_.successor.value_or("");
+  if (protocol::is_misrouted(refusal) && !routed_) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
 }
 
-// Returns true if losing the connection to the leader now would force the proxy to close the client's connection.
-bool ProxiedConnection::ends_with_leader() const {
+// Returns why the client would have to be closed if the connection to the leader were lost now, or nothing.
+std::optional<CloseReason> ProxiedConnection::cost_of_leaving() const {
   const auto shuts_down = [](const Request& request) { return request.command->id == CommandId::kShutdown; };
+  if (client_.closing()) return client_.close_reason();
+  if (std::ranges::any_of(queue_, shuts_down)) return CloseReason::kShutdown;
+  if (sent_all()) return CloseReason::kClientLeft;
+  if (stream_.is_raw()) return replicates() ? CloseReason::kStreamCut : CloseReason::kProtocolError;
+  if (stream_.long_reply != Stream::LongReply::kNone || matcher_.incomplete()) return CloseReason::kReplyCut;
+  const bool has_backlog = stream_.backlog != Stream::Backlog::kNone || session_.paused();
+  if (answered_.subscribed() && (has_backlog || is_message(stream_.partial))) return CloseReason::kMissedMessage;
   // A request that seemed queued by MULTI may have run.
-  const bool misjudged = sent_is_stale_ && !queue_.empty() && !session_.active();
-  const bool reply_is_cut = stream_.long_reply != Stream::LongReply::kNone || matcher_.incomplete();
-  const bool misses_messages = answered_.subscribed() && (stream_.backlog != Stream::Backlog::kNone ||
-                                                          session_.paused() || is_message(stream_.partial));
-  return over_ || stream_.is_raw() || reply_is_cut || misses_messages || sent_all() || misjudged ||
-         std::ranges::any_of(queue_, shuts_down);
+  if (sent_is_stale_ && !queue_.empty() && !session_.active()) return CloseReason::kStateLost;
+  return std::nullopt;
 }
 
 bool ProxiedConnection::can_move() const {
   const auto gets_error = [this](const Request& one) { return one.in_doubt && !(one.recorded && session_.active()); };
-  return open() && !ends_with_leader() && std::ranges::none_of(queue_, gets_error);
+  return open() && !cost_of_leaving() && std::ranges::none_of(queue_, gets_error);
 }
 
 void ProxiedConnection::closed() {
@@ -149,10 +165,7 @@ void ProxiedConnection::link_broken() {
 
 void ProxiedConnection::lost(std::uint64_t complete_ms) {
   last_input_ms_ = std::max(last_input_ms_, complete_ms);
-  if (ends_with_leader()) {
-    over_ = true;
-    return;
-  }
+  if (const std::optional<CloseReason> reason = cost_of_leaving()) return client_.close(*reason);
   if (open() && !gap_) gap_ = Gap{last_input_ms_, stream_.bytes_received};
   departure_ = open() || departure_ == Departure::kLost ? Departure::kLost : Departure::kUnplanned;
   leader_.clear();
@@ -167,9 +180,9 @@ void ProxiedConnection::lost(std::uint64_t complete_ms) {
 
 void ProxiedConnection::shard_replaced() {
   if (handshake_.term() == 0 || planted::is(planted::Bug::kResentAfterRestore)) return;
-  if (!over_) lost();
-  if (!over_) answer_abandoned();
-  over_ = true;
+  if (!client_.closing()) lost();
+  if (!client_.closing()) answer_abandoned();
+  client_.close(CloseReason::kShardReplaced);
 }
 
 bool ProxiedConnection::is_stalled() const {
@@ -196,7 +209,7 @@ void ProxiedConnection::leave_leader() {
   requests_.compact();
   handshake_.abandon();
   phase_ = Phase::kLeft;
-  if (too_late()) give_up(kTooLate);
+  if (too_late()) refuse_waiting(kTooLate);
 }
 
 // Takes the next leader's answer about the previous session, and then restores the connection's state. The answer has
@@ -212,8 +225,8 @@ void ProxiedConnection::on_outcome(std::string_view reply) {
     }
   }
   answer_abandoned();
-  over_ = over_ || !answered_.can_rebuild();
-  if (!over_) rebuild();
+  if (!answered_.can_rebuild()) client_.close(CloseReason::kStateLost);
+  if (!client_.closing()) rebuild();
 }
 
 // Answers the previous leader's requests up to the last one that may have changed data. The later ones are sent again.
@@ -224,7 +237,8 @@ void ProxiedConnection::answer_abandoned() {
     const std::string reply = std::move(queue_.front().reply);
     reply.empty() ? answer_unsent(queue_.front().in_doubt ? kInDoubt : kOvertaken) : answer_whole(reply);
   }
-  over_ = over_ || matcher_.incomplete();  // a command that seemed queued has run, and part of its reply is missing
+  // A command that seemed queued has run, and part of its reply is missing.
+  if (matcher_.incomplete()) client_.close(CloseReason::kReplyCut);
   queue_.clear();
   rewind();
 }
@@ -246,38 +260,51 @@ void ProxiedConnection::answer_unsent(std::string_view refusal) {
   const commands::Command& command = *request.command;
   request.discards = false;  // the error is not the reply to a DISCARD
   std::string_view reply = request.has_id && !IdResends::is_of_proxy(answered_) ? kInDoubt : refusal;
+  if (protocol::is_misrouted(refusal)) reply = refusal;
   if (answered_.queues(command)) {
     if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
+  } else if (command.id == CommandId::kWatch && protocol::is_misrouted(refusal)) {
+    return static_cast<void>(answer_front(refusal));
   } else if (prepares(command) && is_valid_in(answered_, command)) {
     reply = "+OK\r\n";
   }
   const bool shown = answer_front(reply);
   if (command.id == commands::CommandId::kWatch) answered_.break_watch();
-  if (reply.front() == '-' && (!shown || is_relied_on(command))) over_ = true;
+  if (reply.front() == '-' && !shown) client_.close(CloseReason::kHiddenError);
+  if (reply.front() == '-' && is_relied_on(command)) {
+    client_.close(command.id == CommandId::kQuit ? CloseReason::kClientLeft : CloseReason::kStateLost);
+  }
 }
 
-void ProxiedConnection::give_up(std::string_view why) {
-  if (open()) return;
+// Makes the oldest waiting request the only one in the queue, so that it can be answered. Returns null if there is
+// none.
+const ProxiedConnection::Request* ProxiedConnection::queue_next_waiting(resp::RequestParser& parser) {
   ensure(queue_.empty(), "no request is sent before a leader has accepted the handshake");
+  if (client_.closing() || !begins_with_request(parser, requests_.unanswered())) return nullptr;
+  return &queue_.emplace_back(describe(command_of(parser.arguments()), parser.arguments(), parser.consumed()));
+}
+
+std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
+  if (open()) return 0;
   answer_abandoned();
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
   const std::size_t waiting = requests_.unanswered().size();
-  const auto has_refused_enough = [&] {
-    return !half_closed() && waiting - requests_.unanswered().size() >= kLeaderlessMax;
-  };
-  while (!over_ && !has_refused_enough() && begins_with_request(parser, requests_.unanswered())) {
-    const Request& request =
-        queue_.emplace_back(describe(command_of(parser.arguments()), parser.arguments(), parser.consumed()));
+  std::size_t refused = 0;
+  while (client_.half_closed() || waiting - requests_.unanswered().size() < kLeaderlessMax) {
+    const Request* const request = queue_next_waiting(parser);
+    if (request == nullptr) break;
     // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
-    const bool echoes = has_refused_ && request.command->id == CommandId::kEcho && !answered_.subscribed();
+    const bool echoes = has_refused_ && request->command->id == CommandId::kEcho && !answered_.subscribed();
     has_refused_ = true;
     std::string echo;
     if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
     answer_unsent(echoes ? echo : refusal);
+    if (!echoes) ++refused;
   }
   requests_.compact();
-  over_ = over_ || half_closed();
+  if (client_.half_closed()) client_.close(waiting == 0 ? CloseReason::kClientLeft : CloseReason::kAbandoned);
+  return refused;
 }
 
 }  // namespace redraft::proxy

@@ -6,13 +6,14 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "server/proxy/memory/buffers.h"
 
 namespace redraft::proxy {
 
 // The bytes of a client's requests. A request is kept until it is answered, because the next leader may need it.
 class RequestBuffer {
  public:
-  void append(std::string_view bytes) { bytes_.append(bytes); }
+  void append(std::string_view bytes) { append_to(bytes_, bytes); }
   [[nodiscard]] std::string_view unanswered() const { return std::string_view(bytes_).substr(answered_); }
   // Returns the end of `unanswered`: the bytes after the last complete request that was sent.
   [[nodiscard]] std::string_view unsent() const { return std::string_view(bytes_).substr(sent_); }
@@ -37,12 +38,13 @@ class RequestBuffer {
     bytes_.erase(0, answered_);
     sent_ -= answered_;
     answered_ = 0;
-    if (bytes_.empty() && bytes_.capacity() > kKeptMax) bytes_.shrink_to_fit();
+    // The rest of a pipeline must not keep the memory of a long request.
+    if (bytes_.capacity() > kKeptMax && bytes_.size() < bytes_.capacity() / 8) bytes_.shrink_to_fit();
   }
-  void shrink_to_fit() { bytes_.shrink_to_fit(); }
+  [[nodiscard]] std::size_t trim(std::size_t kept) { return trim_buffer(bytes_, kept); }
 
  private:
-  static constexpr std::size_t kKeptMax = std::size_t{64} << 10;
+  static constexpr std::size_t kKeptMax = std::size_t{1} << 20;
 
   std::string bytes_;
   std::size_t answered_ = 0;

@@ -3,7 +3,9 @@
 #include "resp/parser.h"
 #include "resp/request.h"
 #include "server/commands/scripts.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/ids.h"
+#include "server/proxy_protocol/refusals.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::proxy {
 
@@ -54,15 +56,14 @@ bool is_relied_on(const commands::Command& command) {
 }
 
 bool is_error_without_effect(const commands::Command& command, std::string_view reply) {
-  if (reply.front() != '-' || is_in_doubt(reply) || commands::is_script_call(command)) return false;
+  if (reply.front() != '-' || protocol::is_in_doubt(reply) || commands::is_script_call(command)) return false;
   return &command != &kUnknownCommand || reply.starts_with("-ERR unknown ") ||
          reply.starts_with("-ERR wrong number ") || reply.starts_with("-EXECABORT ");
 }
 
 std::string replace_forgery(const commands::Command& command, std::span<const std::string_view> arguments) {
-  if (command.id == CommandId::kClientProxied) return resp::encode_request({"CLIENT", "PROXIED", "REFUSED"});
-  const bool has_id_of_proxy =
-      command.id == CommandId::kClientOnce && arguments[2].find(kProxyIdTag) != std::string_view::npos;
+  if (command.id == CommandId::kClientProxied) return protocol::encode(protocol::Forged{});
+  const bool has_id_of_proxy = command.id == CommandId::kClientOnce && protocol::has_proxy_id(arguments[2]);
   return has_id_of_proxy ? resp::encode_request({"CLIENT", "ONCE", "REFUSED"}) : std::string();
 }
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/check.h"
-#include "resp/request.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/replies.h"
+#include "server/proxy_protocol/requests.h"
 #include "server/store/session_table.h"
 
 namespace redraft::proxy {
@@ -25,24 +25,22 @@ constexpr std::size_t kBytesPerReply = 32;
 
 std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  return with_ticket({"CLIENT", "PROXIED", "SESSION", wanted_ ? "2" : "0", std::to_string(term_),
-                      std::to_string(connection_), misrouted ? "1" : "0"});
-}
-
-std::string WriteSession::with_ticket(std::vector<std::string_view> words) const {
-  const std::string ticket = std::to_string(ticket_);
-  if (ticket_ != 0) words.emplace_back(ticket);
-  return resp::encode_request(words);
+  return protocol::encode(protocol::BeginSession{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
+                                                 .previous_term = term_,
+                                                 .previous_connection = connection_,
+                                                 .misrouted = misrouted,
+                                                 .ticket = ticket_});
 }
 
 void WriteSession::on_step_reply(std::string_view reply) {
-  if (take_word(reply) != "+SESSION") return;
-  term_ = take_number(reply);
-  connection_ = take_number(reply);
-  began_ = answered_ = take_number(reply);
-  leader_renames_ = take_number(reply) != 0;
-  leader_defers_ = take_number(reply) != 0;
-  ticket_ = take_number(reply);
+  const auto begun = protocol::parse_simple<protocol::SessionBegun>(reply);
+  if (!begun) return;
+  term_ = begun->term;
+  connection_ = begun->connection;
+  began_ = answered_ = begun->last_request;
+  leader_renames_ = begun->renames_commands;
+  leader_defers_ = begun->may_defer;
+  ticket_ = begun->ticket;
   active_ = term_ != 0 && offered_;
   new_read_ = write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
 }
@@ -54,8 +52,7 @@ void WriteSession::deferred() {
 }
 
 std::string WriteSession::outcome_request() const {
-  return with_ticket(
-      {"CLIENT", "PROXIED", "OUTCOME", std::to_string(term_), std::to_string(connection_), std::to_string(answered_)});
+  return protocol::encode(protocol::AskOutcome{term_, connection_, answered_, ticket_});
 }
 
 bool WriteSession::end() {
@@ -128,7 +125,7 @@ std::string WriteSession::take_preface(bool confirms_all) {
   const bool logs_reads = std::exchange(new_read_, 0) != 0 && writes_until != 0;
   if (!logs_reads && unconfirmed_bytes_ <= (confirms_all || writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
   unconfirmed_bytes_ = 0;
-  return resp::encode_request({"CLIENT", "PROXIED", "SEEN", std::to_string(answered_), std::to_string(writes_until)});
+  return protocol::encode(protocol::Seen{answered_, writes_until});
 }
 
 }  // namespace redraft::proxy

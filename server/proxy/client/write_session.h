@@ -2,10 +2,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "server/commands/command.h"
 #include "server/proxy/client/connection_state.h"
@@ -26,8 +26,6 @@ class WriteSession {
     kUnrecorded,   // it has an effect of which the session knows nothing, or there is no session
   };
 
-  static constexpr std::string_view kEndRequest = "*3\r\n$6\r\nCLIENT\r\n$7\r\nPROXIED\r\n$3\r\nEND\r\n";
-  static constexpr std::string_view kRetryRequest = "*3\r\n$6\r\nCLIENT\r\n$7\r\nPROXIED\r\n$5\r\nRETRY\r\n";
   static constexpr std::size_t kInFlightMax = 2048;
 
   // ---- Beginning and ending
@@ -45,15 +43,15 @@ class WriteSession {
   // Takes the reply to `begin_request`, and ignores other replies.
   void on_step_reply(std::string_view reply);
   [[nodiscard]] bool active() const { return active_; }
-  // Returns true if the leader may answer a request with kDeferred.
+  // Returns true if the leader may answer a request with -DEFERRED.
   [[nodiscard]] bool may_defer() const { return active_ && leader_defers_; }
-  // Call it for kDeferred. The session begins again, which confirms all replies.
+  // Call it for -DEFERRED. The session begins again, which confirms all replies.
   void deferred();
   // Call it when the connection to the leader ends.
   void leave() { offered_ = active_ = needs_begin_ = false; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
   [[nodiscard]] std::string outcome_request() const;
-  // Gives the session up, because the client has gone. Returns true if the leader is to be sent kEndRequest.
+  // Gives the session up, because the client has gone. Returns true if the leader is to be told so.
   [[nodiscard]] bool end();
 
   // ---- Requests
@@ -75,8 +73,6 @@ class WriteSession {
   [[nodiscard]] bool awaits_stored_reply() const;
 
  private:
-  [[nodiscard]] std::string with_ticket(std::vector<std::string_view> words) const;
-
   bool wanted_ = true;
   bool offered_ = false;
   bool active_ = false;
@@ -86,7 +82,7 @@ class WriteSession {
   bool paused_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one
   std::uint64_t connection_ = 0;
-  std::uint64_t ticket_ = 0;  // for that session; only a standalone proxy gets one
+  std::optional<std::uint64_t> ticket_;  // for that session; only a standalone proxy gets one
 
   // The numbers of requests.
   std::uint64_t began_ = 0;  // the last one before the session

@@ -1,19 +1,18 @@
 #include "server/proxy/legacy/id_resends.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "resp/parser.h"
-#include "resp/request.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/ids.h"
+#include "server/proxy_protocol/requests.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
 
 void IdResends::on_accepted(const Handshake& handshake, std::uint64_t now_ms) {
-  leader_takes_ids_ = !handshake.is_first_release();
+  leader_takes_ids_ = handshake.dialect().has_client_once;
   wall_ms_ = handshake.wall_ms();
   accepted_ms_ = now_ms;
 }
@@ -42,21 +41,19 @@ void IdResends::choose(std::deque<SentRequest>& requests) {
 std::string IdResends::announcement(const ConnectionState& state, std::string_view requests) const {
   if (doubts_ == 0 || requests.empty()) return {};
   const std::string all = state.once_request() + std::string(requests);
-  std::vector<std::string> words{"CLIENT", "PROXIED", "RESENDS"};
-  std::size_t count = 0;
+  protocol::AnnounceResends resends;
   auto parser = resp::RequestParser::without_limits();
   for (std::string_view left = all; begins_with_request(parser, left); left.remove_prefix(parser.consumed())) {
     if (command_of(parser.arguments()).id != commands::CommandId::kClientOnce) continue;
     if (const auto id = store::IdempotencyTable::read(parser.arguments()[2])) {
-      words.insert(words.end(), {std::to_string(id->made_ms), std::to_string(id->hash)});
-      ++count;
+      resends.ids.push_back({id->made_ms, id->hash});
     }
   }
-  return count < 2 ? std::string() : resp::encode_request(std::vector<std::string_view>(words.begin(), words.end()));
+  return resends.ids.size() < 2 ? std::string() : protocol::encode(resends);
 }
 
 bool IdResends::is_of_proxy(const ConnectionState& state) {
-  return state.once_request().find(kProxyIdTag) != std::string::npos;
+  return protocol::has_proxy_id(state.once_request());
 }
 
 }  // namespace redraft::proxy

@@ -4,7 +4,8 @@
 #include <string_view>
 
 #include "resp/request.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/ids.h"
+#include "server/proxy_protocol/refusals.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
@@ -45,10 +46,10 @@ void WriteIds::assign(RequestGroup& group, bool pipelined, std::uint64_t leader_
   // This machine's clock may be wrong, and a script whose id is refused cannot be sent again.
   if (leader_time_ms == 0 && group.has_script) return;
   group.id.time_ms = leader_time_ms != 0 ? leader_time_ms : wall_offset_ms_ + now_ms;
-  std::string id = std::to_string(group.id.time_ms).append(kProxyIdTag);
+  std::string id = std::to_string(group.id.time_ms).append(protocol::kProxyIdTag);
   id += std::to_string(secret_) + ':' + std::to_string(++count_);
   group.id.pipelined = pipelined;
-  if (pipelined) id += kPipelinedIdEnd;
+  if (pipelined) id += protocol::kPipelinedIdEnd;
   group.id.request = resp::encode_request({"CLIENT", "ONCE", id});
 }
 
@@ -74,7 +75,7 @@ bool WriteIds::answered(RequestGroup& group, const IdResends& leader, std::uint6
 void WriteIds::conclude(RequestGroup& group) {
   if (!group.id.may_have_run) return;
   std::string& reply = group.replies.back();
-  if (is_misrouted(reply) || reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-TRYAGAIN ")) {
+  if (protocol::is_misrouted(reply) || reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-TRYAGAIN ")) {
     reply = kEarlierAttemptError;
   }
 }

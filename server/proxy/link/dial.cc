@@ -32,8 +32,9 @@ void Dial::proceed() {
     link.begin_idle_handshake();
   }
   if (link.state() == Link::State::kOpen) return owner_.on_connected(link.open_stream(), std::nullopt);
-  attempt_ = links_.host().connect(address_, [this](auto socket) { connected_directly(std::move(socket)); });
-  if (attempt_ == nullptr) finish();
+  auto attempt = links_.host().connect(address_, [this](auto socket) { connected_directly(std::move(socket)); });
+  if (!attempt.ok()) return finish();
+  attempt_ = std::move(attempt).value();
 }
 
 void Dial::connected_directly(std::unique_ptr<multiplex::Socket> socket) {

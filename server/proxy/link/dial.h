@@ -29,13 +29,17 @@ class Dial final : private Link::Waiter {
 
   // Connects to host:port, or to this process's node if `address` is empty. Cancels the previous attempt.
   void start(const std::string& address);
-  // Gets a client that is not idle its stream now, if the link is ready.
+  // Opens the stream at once if the client is waiting and the link is ready.
   void hurry();
   // Cancels the attempt. Also call it when the node has answered on the stream, which makes room for the next client.
   void finish();
 
   [[nodiscard]] bool in_flight() const { return place_.has_value() || attempt_ != nullptr; }
   [[nodiscard]] bool reaches_node() const { return place_ && link_->reaches_node(); }
+  // Returns why the link for which the client waits is failing, or null.
+  [[nodiscard]] const Link::Failure* failure() const {
+    return place_ && link_->is_failing() ? &link_->failure() : nullptr;
+  }
   // Returns the address of the last attempt.
   [[nodiscard]] const std::string& address() const { return address_; }
 

@@ -1,7 +1,6 @@
 #include "server/proxy/link/link.h"
 
 #include <utility>
-#include <vector>
 
 namespace redraft::proxy {
 namespace {
@@ -9,6 +8,7 @@ namespace {
 constexpr std::uint64_t kKeepUpEvery_ms = 2000;
 constexpr std::uint64_t kOlderReleaseKnown_ms = 1000;  // the node may be upgraded at any time
 constexpr std::uint64_t kUnneededMax_ms = 60'000;
+constexpr std::uint64_t kFailureCounts_ms = 5000;  // longer than an attempt, and the wait before it
 constexpr std::size_t kIdleHandshakesMax = 64;
 
 }  // namespace
@@ -16,6 +16,16 @@ constexpr std::size_t kIdleHandshakesMax = 64;
 Link::Place Link::join(Waiter& waiter) {
   needed_ms_ = host_.now_ms();
   return waiters_.insert(waiters_.end(), &waiter);
+}
+
+bool Link::reaches_node() const {
+  const bool may_be_busy = failure_.reason.empty() || (failure_.kind == Failure::Kind::kSilent && !was_silent_);
+  return is_ready() || (opening_ && opening_->state() == Opening::State::kProving && may_be_busy);
+}
+
+// A link that nobody has needed for a while has an old failure, which says nothing about the node.
+bool Link::is_failing() const {
+  return !failure_.reason.empty() && host_.now_ms() <= failed_ms_ + kFailureCounts_ms;
 }
 
 void Link::keep_up() {
@@ -28,6 +38,11 @@ void Link::step() {
   if (streams_ != nullptr && streams_->ended()) {
     was_silent_ = streams_->ended() == multiplex::End::kLinkSilent;
     enter(State::kDown);
+    if (was_silent_) {
+      failure_ = {"it has been silent for too long"};
+      failed_ms_ = host_.now_ms();
+      connect();
+    }
   }
   if (state_ == State::kDown && !waiters_.empty()) connect();
   if (opening_) continue_opening();
@@ -48,13 +63,13 @@ bool Link::has_work() const {
   return admits_idle_waiter() || (state() == State::kDown && !waiters_.empty());
 }
 
-bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause) {
+bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_t extra_credit_max) {
   const std::uint64_t now_ms = host_.now_ms();
   const std::uint64_t age_ms = now_ms - entered_ms_.value_or(now_ms);
   if (state_ == State::kOlderRelease && age_ms > kOlderReleaseKnown_ms && waiters_.empty()) enter(State::kDown);
   if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, election_timeout_ms);
   if (streams_ != nullptr) streams_->note_need(!may_pause);
-  if (streams_ != nullptr) streams_->limit_credit(host_.free_memory(false) / 16);
+  if (streams_ != nullptr) streams_->limit_credit(extra_credit_max);
   const bool has_streams = streams_ != nullptr && streams_->stream_count() > 0;
   if (has_streams || !waiters_.empty() || idle_handshakes_ > 0) needed_ms_ = now_ms;
   return now_ms <= needed_ms_ + kUnneededMax_ms;
@@ -78,13 +93,14 @@ void Link::enter(State state) {
 void Link::fail(Failure failure) {
   enter(State::kDown);
   failure_ = std::move(failure);
+  failed_ms_ = host_.now_ms();
   while (!waiters_.empty()) waiters_.front()->proceed();
 }
 
 void Link::connect() {
   enter(State::kOpening);
   opening_.emplace(host_, address_, address_.empty() ? std::nullopt : credentials_.proof_for(shard_),
-                   std::vector<std::string>{"LINK", name_});
+                   protocol::OpenLink{name_});
 }
 
 void Link::continue_opening() {
@@ -100,6 +116,7 @@ void Link::continue_opening() {
     case Opening::State::kProven:
       streams_ = std::make_unique<multiplex::Multiplexer>(opening_->take_socket(), opening_->take_input());
       if (!address_.empty()) streams_->socket().start_heartbeats();
+      if (!opening_->proof() || opening_->proof()->has_extended_frames()) streams_->extend_frames();
       return enter(State::kOpen);
   }
 }

@@ -42,10 +42,10 @@ class Link {
   [[nodiscard]] State state() const { return streams_ != nullptr && streams_->ended() ? State::kDown : state_; }
   [[nodiscard]] bool is_ready() const { return state() == State::kOpen || state() == State::kOlderRelease; }
   // Returns true if the node is there, even if it is too busy to answer.
-  [[nodiscard]] bool reaches_node() const {
-    return is_ready() || (opening_ && opening_->state() == Opening::State::kProving && !was_silent_);
-  }
-  // Returns why the last attempt has failed. All fields are empty if it has not.
+  [[nodiscard]] bool reaches_node() const;
+  // Returns true if the link has just fallen silent, or an attempt to open it has just failed.
+  [[nodiscard]] bool is_failing() const;
+  // Returns why the last attempt has failed, or the link has ended in silence. The reason is empty otherwise.
   [[nodiscard]] const Failure& failure() const { return failure_; }
 
   [[nodiscard]] Place join(Waiter& waiter);
@@ -63,7 +63,7 @@ class Link {
   void flush();
   [[nodiscard]] bool has_work() const;
   // Handles timeouts. Returns false if the link has not been needed for a while. `may_pause` lets the heartbeats pause.
-  [[nodiscard]] bool advance(std::uint64_t election_timeout_ms, bool may_pause);
+  [[nodiscard]] bool advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_t extra_credit_max);
 
  private:
   void enter(State state);
@@ -82,6 +82,7 @@ class Link {
   std::optional<std::uint64_t> entered_ms_;  // when the state began; unset before the first attempt
   std::uint64_t needed_ms_ = host_.now_ms();
   Failure failure_;
+  std::uint64_t failed_ms_ = 0;
   bool was_silent_ = false;  // the last open link has ended in silence
 
   std::optional<Opening> opening_;                   // while it is kOpening

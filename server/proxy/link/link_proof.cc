@@ -1,48 +1,34 @@
 #include "server/proxy/link/link_proof.h"
 
-#include <algorithm>
-#include <array>
-
-#include "resp/request.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy/legacy/dialect.h"
 
 namespace redraft::proxy {
-namespace {
 
-// How the releases with the feature levels 1, 2 and 3 answer the request for a challenge.
-constexpr std::array<std::string_view, 3> kOldChallengeReplies{"-ERR unknown ", "-ERR wrong number of arguments",
-                                                               "-ERR value is not an integer"};
-constexpr std::string_view kBelowLevel = "is below feature level 5, which a standalone proxy needs";
-
-}  // namespace
+using protocol::Refusal;
 
 // Older releases recognize a proxy by the first three words.
 std::string LinkProof::challenge_request(bool local) {
-  return resp::encode_request({"CLIENT", "PROXIED", local ? "LOCAL" : "REMOTE", "CHALLENGE"});
+  return protocol::encode(protocol::Handshake{local, protocol::AskChallenge{}});
 }
 
 LinkProof::Verdict LinkProof::on_challenge_reply(std::string_view reply) {
   awaits_challenge_ = false;
-  std::string_view words = reply;
-  if (take_word(words) == "+CHALLENGE") challenge_ = take_word(words);
-  offers_link_ = !challenge_.empty() && take_word(words) == "LINK";
-  const auto begins_reply = [reply](std::string_view start) { return reply.starts_with(start); };
+  const auto challenge = protocol::parse_simple<protocol::Challenge>(reply);
+  if (challenge) challenge_ = challenge->challenge;
+  offers_link_ = !challenge_.empty() && challenge->offer == protocol::Challenge::kLinks;
+  has_extended_frames_ = offers_link_ && challenge->has_extended_frames;
   if (is_standalone_ && !offers_link_) {
-    const bool is_old = !challenge_.empty() || std::ranges::any_of(kOldChallengeReplies, begins_reply);
-    return judge_unproven(is_old ? "-WRONGNODE level" : reply);
+    const bool is_old = !challenge_.empty() || legacy::predates_challenges(reply);
+    return is_old ? note_mismatch(Refusal::kWrongLevel) : judge_unproven(reply);
   }
-  if (!challenge_.empty()) return Verdict::kPassed;
-  for (std::size_t level = std::max<std::size_t>(level_, 1); level <= kOldChallengeReplies.size(); ++level) {
-    if (begins_reply(kOldChallengeReplies[level - 1])) return Verdict::kPassed;
-  }
-  return judge_unproven(reply);
+  return !challenge_.empty() || legacy::predates_challenges(reply, level_) ? Verdict::kPassed : judge_unproven(reply);
 }
 
-std::string LinkProof::handshake(std::vector<std::string_view> words) const {
-  if (challenge_.empty()) return resp::encode_request(words);
+std::string LinkProof::encode(protocol::Handshake handshake) const {
+  if (challenge_.empty()) return protocol::encode(handshake);
   const std::string signature = signature_of("proxy");
-  words.insert(words.end(), {"PROOF", claim_, signature});
-  return resp::encode_request(words);
+  handshake.proof = {claim_, signature};
+  return protocol::encode(handshake);
 }
 
 LinkProof::Verdict LinkProof::on_handshake_reply(std::string_view reply) {
@@ -52,49 +38,52 @@ LinkProof::Verdict LinkProof::on_handshake_reply(std::string_view reply) {
 }
 
 std::string LinkProof::signature_of(std::string_view signer) const {
-  return (*sign_)(std::string(signer) + ' ' + challenge_ + ' ' + claim_);
+  return (*sign_)(protocol::text_to_sign(signer, challenge_, claim_));
 }
 
 LinkProof::Verdict LinkProof::judge_unproven(std::string_view reply) {
-  constexpr std::array<std::string_view, 5> kRefusals{"-LOADING ", "-BUSY ", "-DENIED ", "-ERR max number of clients",
-                                                      "-ERR The client id "};
-  const auto begins_reply = [reply](std::string_view start) { return reply.starts_with(start); };
-  if (is_redirect(reply) || std::ranges::any_of(kRefusals, begins_reply)) return Verdict::kRefused;
+  switch (const Refusal refusal = protocol::refusal_in(reply)) {
+    case Refusal::kMoved:
+    case Refusal::kClusterDown:
+    case Refusal::kLoading:
+    case Refusal::kBusy:
+    case Refusal::kDenied:
+    case Refusal::kMaxClients:
+    case Refusal::kIdTaken:
+      return Verdict::kRefused;
+    default:
+      return note_mismatch(refusal);
+  }
+}
+
+LinkProof::Verdict LinkProof::note_mismatch(Refusal refusal) {
   mismatch_ = "does not prove that it belongs to this cluster";
-  if (begins_reply("-WRONGNODE group")) mismatch_ = "belongs to another cluster or shard";
-  if (begins_reply("-WRONGNODE level")) mismatch_ = kBelowLevel;
-  if (begins_reply("-WRONGNODE secret")) {
+  if (refusal == Refusal::kWrongGroup) mismatch_ = "belongs to another cluster or shard";
+  if (refusal == Refusal::kWrongLevel) mismatch_ = "is below feature level 5, which a standalone proxy needs";
+  if (refusal == Refusal::kWrongSecret) {
     mismatch_ = is_standalone_ ? "needs the same proxy-secret as this proxy" : "has a different cluster-secret";
   }
   return Verdict::kMismatch;
 }
 
-std::string_view Credentials::group_in(std::string_view identities) {
-  const std::string_view first = take_word(identities);
-  return first.substr(first.rfind(':') + 1);
-}
-
-std::vector<store::ShardId> Credentials::update(std::string_view text) {
+std::vector<store::ShardId> Credentials::update(const std::vector<protocol::Identity>& identities) {
   std::vector<store::ShardId> replaced;
   identities_.clear();
-  while (!text.empty()) {
-    const std::string_view identity = take_word(text);
-    // An identity begins with the shard's number. The first one is that of this node's shard.
-    const std::uint64_t shard = resp::parse_uint64(identity.substr(0, identity.find(':'))).value_or(0);
-    const auto key = static_cast<store::ShardId>(identities_.empty() ? 0 : shard);
-    identities_[key] = {std::string(identity), take_number(text)};
-    const std::string previous = std::exchange(groups_[key], group_in(identity));
+  for (const protocol::Identity& identity : identities) {
+    const store::ShardId key = identities_.empty() ? 0 : protocol::Identity::shard_in(identity.text);
+    identities_[key] = identity;
+    const std::string previous = std::exchange(groups_[key], protocol::Identity::group_in(identity.text));
     if (!previous.empty() && previous != groups_[key]) replaced.push_back(key);
   }
   return replaced;
 }
 
 std::string Credentials::own_identity() const {
-  return is_standalone_ ? std::string(LinkProof::kNoIdentity) : identities_.at(0).text;
+  return is_standalone_ ? std::string(protocol::kNoIdentity) : identities_.at(0).text;
 }
 
 LinkProof Credentials::proof_for_any_node() {
-  return {sign_, next_nonce(), own_identity(), std::string(LinkProof::kNoIdentity), 0};
+  return {sign_, next_nonce(), own_identity(), std::string(protocol::kNoIdentity), 0};
 }
 
 std::string Credentials::identities_for(store::ShardId shard) const {

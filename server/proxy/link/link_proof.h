@@ -11,6 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "server/proxy_protocol/ids.h"
+#include "server/proxy_protocol/refusals.h"
+#include "server/proxy_protocol/replies.h"
+#include "server/proxy_protocol/requests.h"
 #include "server/store/slot_table.h"
 
 namespace redraft::proxy {
@@ -20,7 +24,7 @@ using Sign = std::function<std::string(std::string_view text)>;
 
 // The proxy's side of the exchange in which it and another node prove their cluster and shard to each other, on one
 // connection (docs/internals/proxy-protocol.md#opening-a-link). Send `challenge_request`, and pass the reply to
-// `on_challenge_reply`. Then send the `handshake`, and pass that reply to `on_handshake_reply`.
+// `on_challenge_reply`. Then send the handshake from `encode`, and pass that reply to `on_handshake_reply`.
 class LinkProof {
  public:
   enum class Verdict : std::uint8_t {
@@ -28,9 +32,6 @@ class LinkProof {
     kRefused,   // the reply is a redirect or an error that says nothing about who the node is
     kMismatch,  // the node is not the expected one
   };
-
-  // Stands for the identity of a standalone proxy, and for the one that it expects before it knows any.
-  static constexpr std::string_view kNoIdentity = "-";
 
   // `from` and `to` are identities. A node may leave out the proof if its release supports at least `level`, but
   // predates the proof. `sign` must outlive this object.
@@ -40,15 +41,16 @@ class LinkProof {
         claim_(nonce + ' ' + from + ' ' + to),
         to_(to),
         level_(level),
-        is_standalone_(from == kNoIdentity) {}
+        is_standalone_(from == protocol::kNoIdentity) {}
 
   [[nodiscard]] static std::string challenge_request(bool local);
   [[nodiscard]] bool awaits_challenge() const { return awaits_challenge_; }
   [[nodiscard]] Verdict on_challenge_reply(std::string_view reply);
   // Returns true if the challenge has come from a release that knows links.
   [[nodiscard]] bool offers_link() const { return offers_link_; }
-  // Returns the request with these words, followed by the proof unless the node runs an older release.
-  [[nodiscard]] std::string handshake(std::vector<std::string_view> words) const;
+  [[nodiscard]] bool has_extended_frames() const { return has_extended_frames_; }
+  // Returns the handshake with the proof unless the node runs an older release.
+  [[nodiscard]] std::string encode(protocol::Handshake handshake) const;
   [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
 
   [[nodiscard]] bool is_standalone() const { return is_standalone_; }
@@ -59,6 +61,7 @@ class LinkProof {
  private:
   [[nodiscard]] std::string signature_of(std::string_view signer) const;
   [[nodiscard]] Verdict judge_unproven(std::string_view reply);
+  [[nodiscard]] Verdict note_mismatch(protocol::Refusal refusal);
 
   const Sign* sign_;
   std::string claim_;
@@ -67,6 +70,7 @@ class LinkProof {
   bool is_standalone_;
   bool awaits_challenge_ = true;
   bool offers_link_ = false;
+  bool has_extended_frames_ = false;
   std::string challenge_;  // empty if the node runs an older release
   std::string_view mismatch_;
 };
@@ -78,11 +82,9 @@ class Credentials {
   Credentials(Sign sign, std::string unique, bool is_standalone = false)
       : sign_(std::move(sign)), unique_(std::move(unique)), is_standalone_(is_standalone) {}
 
-  // Returns the group of the first identity in a list, which is that of the node that has made the list.
-  [[nodiscard]] static std::string_view group_in(std::string_view identities);
-  // Replaces the identities by the list in a reply to CLIENT PROXIED VIEW. Returns the shards for which another group
+  // Replaces the identities by those of a node's view. Returns the shards for which another group
   // has taken the place of the last known one.
-  std::vector<store::ShardId> update(std::string_view text);
+  std::vector<store::ShardId> update(const std::vector<protocol::Identity>& identities);
   [[nodiscard]] bool is_standalone() const { return is_standalone_; }
   // Returns the proof with which a standalone proxy asks any node for its view.
   [[nodiscard]] LinkProof proof_for_any_node();
@@ -102,11 +104,6 @@ class Credentials {
   [[nodiscard]] std::set<Mismatch> take_mismatches() { return std::exchange(mismatches_, {}); }
 
  private:
-  struct Identity {
-    std::string text;
-    std::uint64_t level = 0;
-  };
-
   [[nodiscard]] std::string own_identity() const;
   [[nodiscard]] std::string next_nonce() { return unique_ + '-' + std::to_string(++nonces_); }
 
@@ -114,7 +111,7 @@ class Credentials {
   std::string unique_;
   bool is_standalone_;
   std::uint64_t nonces_ = 0;
-  std::map<store::ShardId, Identity> identities_;
+  std::map<store::ShardId, protocol::Identity> identities_;
   std::map<store::ShardId, std::string> groups_;  // also of the shards that the last list lacks
   std::set<Mismatch> mismatches_;
 };

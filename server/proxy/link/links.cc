@@ -24,9 +24,10 @@ bool Links::has_work() const {
   return std::ranges::any_of(by_name_, [](const auto& entry) { return entry.second.has_work(); });
 }
 
-void Links::advance(std::uint64_t election_timeout_ms, bool may_pause) {
+void Links::advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_t extra_credit_max) {
   for (auto entry = by_name_.begin(); entry != by_name_.end();) {
-    entry = entry->second.advance(election_timeout_ms, may_pause) ? std::next(entry) : by_name_.erase(entry);
+    const bool is_needed = entry->second.advance(election_timeout_ms, may_pause, extra_credit_max / by_name_.size());
+    entry = is_needed ? std::next(entry) : by_name_.erase(entry);
   }
 }
 

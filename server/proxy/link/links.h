@@ -25,7 +25,7 @@ class Links {
   void step();
   void flush();
   [[nodiscard]] bool has_work() const;
-  void advance(std::uint64_t election_timeout_ms, bool may_pause);
+  void advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_t extra_credit_max);
 
  private:
   Host& host_;

@@ -1,7 +1,5 @@
 #include "server/proxy/link/opening.h"
 
-#include "resp/request.h"
-
 namespace redraft::proxy {
 namespace {
 
@@ -9,21 +7,34 @@ constexpr std::uint64_t kLinkConnectMax_ms = 1000;
 constexpr std::uint64_t kLinkProofMax_ms = 2000;
 constexpr std::size_t kProofReplyMax = 4096;
 
+// OpenSSL's text does not say which side has refused. An alert always comes from the other one.
+std::string explain_tls_error(const std::string& error) {
+  const auto has = [&error](std::string_view word) { return error.find(word) != std::string::npos; };
+  if (!has("certificate") && !has("unknown ca")) return "TLS: " + error;
+  return "TLS: " + error +
+         (has("alert") ? ": the node refuses this proxy's certificate" : ": this proxy refuses the node's certificate");
+}
+
 }  // namespace
 
 Opening::Opening(Host& host, const std::string& address, std::optional<LinkProof> proof,
-                 std::vector<std::string> purpose)
-    : host_(host), proof_(std::move(proof)), purpose_(std::move(purpose)) {
+                 protocol::Handshake::Purpose purpose)
+    : host_(host), proof_(std::move(proof)), handshake_{.purpose = purpose} {
   if (address.empty()) {
     connected(host_.connect_to_own_node());
     return;
   }
-  if (proof_) attempt_ = host_.connect(address, [this](auto socket) { connected(std::move(socket)); });
-  if (attempt_ == nullptr) connected(nullptr);
+  auto attempt = proof_ ? host_.connect(address, [this](auto socket) { connected(std::move(socket)); })
+                        : Error{ErrorCode::kNotFound, "the identity of its shard is not known"};
+  if (attempt.ok()) {
+    attempt_ = std::move(attempt).value();
+  } else {
+    fail({"cannot connect: " + attempt.error().message});
+  }
 }
 
 void Opening::connected(std::unique_ptr<multiplex::Socket> socket) {
-  if (socket == nullptr) return fail({"cannot connect"});
+  if (socket == nullptr) return fail({attempt_ != nullptr ? "cannot connect: " + attempt_->error() : "cannot connect"});
   state_ = State::kProving;
   entered_ms_ = host_.now_ms();
   request_ = proof_ ? LinkProof::challenge_request(true) : handshake();
@@ -35,8 +46,11 @@ void Opening::connected(std::unique_ptr<multiplex::Socket> socket) {
 Opening::State Opening::step() {
   if (state_ == State::kProving) prove();
   const std::uint64_t age_ms = host_.now_ms() - entered_ms_;
-  if (state_ == State::kConnecting && age_ms > kLinkConnectMax_ms) fail({"cannot connect"});
-  if (state_ == State::kProving && age_ms > kLinkProofMax_ms && proof_) fail({"no reply in time"});
+  if (state_ == State::kConnecting && age_ms > kLinkConnectMax_ms) fail({"cannot connect: timed out"});
+  if (state_ == State::kProving && age_ms > kLinkProofMax_ms && proof_) {
+    fail({socket_->in_handshake() ? "no reply in time to the TLS handshake" : "no reply in time",
+          Failure::Kind::kSilent});
+  }
   return state_;
 }
 
@@ -47,7 +61,11 @@ void Opening::prove() {
     take_reply(reply);
   } else if (has_closed_ || reply_.size() > kProofReplyMax) {
     const std::string tls_error = socket_->tls_error();
-    fail({tls_error.empty() ? "the connection was closed" : "TLS: " + tls_error});
+    if (!tls_error.empty()) return fail({explain_tls_error(tls_error), Failure::Kind::kRefused});
+    // A port with TLS closes a connection without it.
+    const bool may_need_tls = proof_ && proof_->awaits_challenge() && host_.settings().tls_version == 0;
+    fail({may_need_tls ? "the connection was closed at once; a tls-port needs tls-cluster yes"
+                       : "the connection was closed"});
   }
   if (state_ == State::kProving) socket_->write(request_);
 }
@@ -58,29 +76,32 @@ void Opening::take_reply(const std::string& reply) {
   Verdict verdict = Verdict::kPassed;
   if (proof_) verdict = is_challenge ? proof_->on_challenge_reply(reply) : proof_->on_handshake_reply(reply);
   if (verdict == Verdict::kMismatch) {
-    return fail({.reason = "it " + std::string(proof_->mismatch()), .mismatch = proof_->mismatch()});
+    return fail({.reason = "it " + std::string(proof_->mismatch()),
+                 .kind = Failure::Kind::kRefused,
+                 .mismatch = proof_->mismatch()});
   }
-  if (reply.starts_with("-DENIED ")) return fail({"it is in protected mode", reply});
-  if (reply.starts_with("-ERR max number of clients")) return fail({"it has reached maxclients", reply});
+  const protocol::Refusal refusal = protocol::refusal_in(reply);
+  if (refusal == protocol::Refusal::kDenied) return fail({"it is in protected mode", Failure::Kind::kRefused, reply});
+  if (refusal == protocol::Refusal::kMaxClients)
+    return fail({"it has reached maxclients", Failure::Kind::kRefused, reply});
   if (is_challenge && !proof_->offers_link()) {
     if (proof_->is_standalone()) return fail({"it is not ready"});
     state_ = State::kOlderRelease;
   } else if (is_challenge) {
     request_ = handshake();
-  } else if (verdict == Verdict::kPassed && reply.starts_with('+' + purpose_.front())) {
+  } else if (verdict == Verdict::kPassed && protocol::parse_simple<protocol::Opened>(reply)) {
     state_ = State::kProven;
   } else {
-    fail({"it refuses the link"});
+    fail({"it refuses the link", Failure::Kind::kRefused});
   }
 }
 
 std::string Opening::handshake() const {
-  std::vector<std::string_view> words{"CLIENT", "PROXIED", "LOCAL"};
-  words.insert(words.end(), purpose_.begin(), purpose_.end());
-  return proof_ ? proof_->handshake(std::move(words)) : resp::encode_request(words);
+  return proof_ ? proof_->encode(handshake_) : protocol::encode(handshake_);
 }
 
 void Opening::fail(Failure failure) {
+  if (attempt_ != nullptr) attempt_->avoid_address();
   state_ = State::kFailed;
   failure_ = std::move(failure);
 }

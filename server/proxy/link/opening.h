@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "server/proxy/host.h"
 #include "server/proxy/link/link_proof.h"
@@ -18,14 +17,20 @@ class Opening final : private multiplex::ByteStream::Owner {
  public:
   enum class State : std::uint8_t { kConnecting, kProving, kProven, kOlderRelease, kFailed };
   struct Failure {
+    enum class Kind : std::uint8_t {
+      kUnreachable,
+      kSilent,   // the node has accepted the connection, and may only be busy
+      kRefused,  // by the node or by the proxy, because of a secret, a certificate, an identity or a limit
+    };
     std::string reason;
+    Kind kind = Kind::kUnreachable;
     std::string rejection = {};      // the error with which the node has refused the connection
     std::string_view mismatch = {};  // as in LinkProof
   };
 
-  // `purpose` has the words after CLIENT PROXIED LOCAL. An empty `address` is that of this process's node, which needs
+  // A link's name in `purpose` must outlive this object. An empty `address` is that of this process's node, which needs
   // no proof.
-  Opening(Host& host, const std::string& address, std::optional<LinkProof> proof, std::vector<std::string> purpose);
+  Opening(Host& host, const std::string& address, std::optional<LinkProof> proof, protocol::Handshake::Purpose purpose);
 
   // Continues the exchange, and handles timeouts. Call it outside the sockets' callbacks.
   [[nodiscard]] State step();
@@ -49,7 +54,7 @@ class Opening final : private multiplex::ByteStream::Owner {
 
   Host& host_;
   std::optional<LinkProof> proof_;
-  const std::vector<std::string> purpose_;
+  const protocol::Handshake handshake_;
   State state_ = State::kConnecting;
   std::uint64_t entered_ms_ = host_.now_ms();  // when the state began
   Failure failure_;

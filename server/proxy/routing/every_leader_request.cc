@@ -11,7 +11,8 @@
 #include "resp/request.h"
 #include "resp/writer.h"
 #include "server/commands/letter_case.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/fields.h"
+#include "server/proxy_protocol/ids.h"
 
 namespace redraft::proxy {
 namespace {
@@ -26,7 +27,7 @@ std::vector<std::string> words_of_request(std::string_view request) {
 
 std::uint64_t integer_in_reply(std::string_view reply) {
   reply.remove_prefix(1);
-  return take_number(reply);
+  return protocol::take_number(reply);
 }
 
 // Unless the replies can be merged, the client gets the one with the highest rank.
@@ -43,14 +44,14 @@ struct ListedClient {
   [[nodiscard]] std::string_view field(std::string_view name) const {
     const std::size_t at = line.find(' ' + std::string(name) + '=');
     std::string_view rest = at == std::string::npos ? "" : std::string_view(line).substr(at + name.size() + 2);
-    return take_word(rest);
+    return protocol::take_word(rest);
   }
   [[nodiscard]] std::uint64_t number(std::string_view name) const {
     return resp::parse_uint64(field(name)).value_or(0);
   }
   [[nodiscard]] std::uint64_t id() const {
     std::string_view rest = std::string_view(line).substr(std::min<std::size_t>(line.size(), 3));  // after "id="
-    return take_number(rest);
+    return protocol::take_number(rest);
   }
   [[nodiscard]] auto activity() const {
     const std::string_view flags = field("flags");
@@ -68,7 +69,8 @@ std::map<std::pair<std::uint64_t, ShardId>, std::vector<ListedClient>> listed_cl
     for (std::string_view rest = std::string_view(text).substr(reply.starts_with('=') ? 4 : 0); !rest.empty();) {
       ListedClient listed{shard, std::string(rest.substr(0, rest.find('\n')))};
       rest.remove_prefix(std::min(listed.line.size() + 1, rest.size()));
-      std::vector<ListedClient>& connections = clients[{listed.id(), is_proxied_id(listed.id()) ? kOwnShard : shard}];
+      std::vector<ListedClient>& connections =
+          clients[{listed.id(), protocol::is_proxied_id(listed.id()) ? kOwnShard : shard}];
       connections.push_back(std::move(listed));
       if (connections.size() > 1 && connections.back().activity() > connections.front().activity()) {
         std::swap(connections.front(), connections.back());

@@ -1,10 +1,15 @@
 #include "server/proxy/routing/ordered_replies.h"
 
+#include <utility>
+
+#include "server/proxy_protocol/refusals.h"
+
 namespace redraft::proxy {
 
-bool OrderedReplies::write(const RequestGroup& group) {
+bool OrderedReplies::write(RequestGroup& group) {
+  is_inside_reply_ = false;
   bool certain = true;
-  for (const std::string& reply : group.replies) {
+  for (std::string& reply : group.replies) {
     const bool succeeded = &reply == &group.replies.back() && !reply.starts_with('-');
     bool shown = mode_ == ReplyMode::kOn;
     if (succeeded && group.reply_mode) {
@@ -16,15 +21,21 @@ bool OrderedReplies::write(const RequestGroup& group) {
     }
     // Confirmations of subscriptions are push messages, which CLIENT REPLY does not suppress.
     if (succeeded && !group.has_transaction && group.command->changes_subscriptions()) shown = true;
-    if (shown) bytes_.append(reply);
-    certain = certain && (shown || !reply.starts_with("-INDOUBT "));
+    certain = certain && (shown || !protocol::is_in_doubt(reply));
+    if (shown) move_to_end(bytes_, std::move(reply));
   }
   return certain;
 }
 
+void OrderedReplies::write_part(RequestGroup& group, std::string part) {
+  if (!std::exchange(is_inside_reply_, true)) {
+    for (std::string& reply : group.replies) move_to_end(bytes_, std::exchange(reply, {}));
+  }
+  move_to_end(bytes_, std::move(part));
+}
+
 void OrderedReplies::release_pushes() {
-  bytes_.append(pushes_);
-  std::string().swap(pushes_);
+  if (!is_inside_reply_) move_to_end(bytes_, std::exchange(pushes_, {}));
 }
 
 }  // namespace redraft::proxy

@@ -2,7 +2,6 @@
 
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "server/proxy/routing/request_groups.h"
 
@@ -12,22 +11,27 @@ namespace redraft::proxy {
 // the replies that arrived before them.
 class OrderedReplies {
  public:
-  OrderedReplies(std::string unsent, ReplyMode mode) : bytes_(std::move(unsent)), mode_(mode) {}
+  // `output` must outlive this object.
+  OrderedReplies(std::string& output, ReplyMode mode) : bytes_(output), mode_(mode) {}
 
   // Writes a group's replies. Returns false if a suppressed reply was INDOUBT, which only a disconnect can report.
-  [[nodiscard]] bool write(const RequestGroup& group);
-  void hold_push(std::string_view message) { pushes_.append(message); }
+  [[nodiscard]] bool write(RequestGroup& group);
+  // Returns true if `write_part` may be used for the oldest group.
+  [[nodiscard]] bool shows_all() const { return mode_ == ReplyMode::kOn; }
+  // Writes the group's replies so far, and a part of its last one. Push messages wait until that has ended.
+  void write_part(RequestGroup& group, std::string part);
+  [[nodiscard]] bool is_inside_reply() const { return is_inside_reply_; }
+  void hold_push(std::string_view message) { append_to(pushes_, message); }
   [[nodiscard]] bool has_pushes() const { return !pushes_.empty(); }
   void release_pushes();
 
-  [[nodiscard]] std::string& bytes() { return bytes_; }
   [[nodiscard]] std::size_t held_push_bytes() const { return pushes_.size(); }
-  [[nodiscard]] std::size_t size() const { return bytes_.size() + pushes_.size(); }
 
  private:
-  std::string bytes_;
+  std::string& bytes_;
   std::string pushes_;
   ReplyMode mode_;
+  bool is_inside_reply_ = false;
 };
 
 }  // namespace redraft::proxy

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "resp/reply_scanner.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/refusals.h"
 
 namespace redraft::proxy {
 namespace {
@@ -80,7 +80,7 @@ bool PipelineBatch::finish() {
   }
   if (transaction.replies.front() != "+OK\r\n") return false;
   if (has_run) adapt_to_reply(reply.size());
-  const bool in_doubt = reply.starts_with("-INDOUBT ");
+  const bool in_doubt = protocol::is_in_doubt(reply);
   resp::ReplyScanner scanner;
   scanner.split_next_array();
   if (has_run) reply.remove_prefix(scanner.scan(reply));
@@ -90,7 +90,7 @@ bool PipelineBatch::finish() {
       if (has_run) reply.remove_prefix(own.size());
       member->replies.assign(1, std::string(own));
       member->progress = RequestGroup::Progress::kAnswered;
-    } else if (!is_misrouted(reply) || member == members_.front()) {
+    } else if (!protocol::is_misrouted(reply) || member == members_.front()) {
       member->batchable = false;
     }
   }

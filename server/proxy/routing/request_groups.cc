@@ -13,7 +13,7 @@
 #include "server/commands/shards/key_uses.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/ids.h"
 #include "server/store/scan_cursor.h"
 #include "server/store/slot.h"
 
@@ -23,12 +23,12 @@ namespace {
 using commands::CommandId;
 using Target = RequestGroup::Target;
 
-constexpr std::size_t kIdleInputCapacityMax = std::size_t{64} << 10;
+constexpr std::size_t kCopiedRequestMax = std::size_t{4} << 20;
 constexpr std::size_t kReplaceableRequestMax = std::size_t{512} << 10;
 
 bool names_main_port_client(const commands::Command& command, std::span<const std::string_view> arguments) {
   const auto is_per_node = [](std::string_view id) {
-    return !is_proxied_id(resp::parse_uint64(id).value_or(UINT64_MAX));
+    return !protocol::is_proxied_id(resp::parse_uint64(id).value_or(UINT64_MAX));
   };
   if (command.id == CommandId::kClientUnblock) return is_per_node(arguments[2]);
   const bool has_filter = command.id == CommandId::kClientKill || command.id == CommandId::kClientList;
@@ -78,15 +78,24 @@ std::optional<RequestGroup> RequestGrouper::next() {
     if (outcome == resp::RequestParser::Outcome::kRequest && group.count > 0 && is_reset(parser_.arguments())) break;
     begin_ += parser_.consumed();
     if (outcome != resp::RequestParser::Outcome::kRequest) break;
-    complete = add(group, parser_.arguments(), left.substr(0, parser_.consumed()));
+    const std::string_view raw = left.substr(0, parser_.consumed());
+    complete = add(group, parser_.arguments(), raw);
+    if (raw.size() > kCopiedRequestMax) move_request(group, raw.size());
     if (std::exchange(isolates_next_, false)) break;
   }
   if (begin_ >= input_.size() - begin_) input_.erase(0, std::exchange(begin_, 0));
-  if (input_.empty() && input_.capacity() > kIdleInputCapacityMax) input_.shrink_to_fit();
   if (group.count == 0) return std::nullopt;
   group.exclusive = group.exclusive || !complete;
   group.batchable = group.batchable && group.count == 1 && !group.has_transaction;
   return group;
+}
+
+// Gives the group the input's buffer, of which the request that ends at `begin_` is the largest part.
+void RequestGrouper::move_request(RequestGroup& group, std::size_t size) {
+  std::string request = std::exchange(input_, input_.substr(begin_));
+  request.resize(begin_);
+  request.erase(0, std::exchange(begin_, 0) - size);
+  move_to_end(group.bytes, std::move(request));
 }
 
 bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_view raw) {
@@ -103,7 +112,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   if (!substitute.empty() && raw.size() > kReplaceableRequestMax) {
     throw std::length_error("a request for the proxy is too long");
   }
-  group.bytes.append(substitute.empty() ? raw : substitute);
+  if (raw.size() <= kCopiedRequestMax) append_to(group.bytes, substitute.empty() ? raw : substitute);
   group.command = &command;
   ++group.count;
 

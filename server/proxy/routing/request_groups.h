@@ -10,6 +10,7 @@
 
 #include "resp/parser.h"
 #include "server/proxy/client/connection_state.h"
+#include "server/proxy/memory/buffers.h"
 #include "server/proxy/routing/shard_directory.h"
 
 namespace redraft::proxy {
@@ -53,6 +54,7 @@ struct RequestGroup {
   std::size_t bytes_sent = 0;  // before the request was complete
   std::uint32_t redirects = 0;
   std::uint64_t sent_ms = 0;
+  std::uint64_t routes_version = 0;  // when it was last sent
   // The requests of earlier groups that prepare this one. If the group moves to another shard, they are sent again.
   ConnectionState::Step preparation;
   std::size_t replies_to_skip = 0;
@@ -72,7 +74,8 @@ struct RequestGroup {
 // Divides a client's input into groups.
 class RequestGrouper {
  public:
-  void append(std::string_view bytes) { input_.append(bytes); }
+  void append(std::string_view bytes) { append_to(input_, bytes); }
+  [[nodiscard]] std::size_t trim(std::size_t kept) { return trim_buffer(input_, kept); }
   // Returns the next group, or nothing if no complete request is left.
   [[nodiscard]] std::optional<RequestGroup> next();
   // Corrects the assumption that every MULTI has succeeded.
@@ -92,6 +95,7 @@ class RequestGrouper {
 
   // Adds a request, and returns true if it ends the group.
   [[nodiscard]] bool add(RequestGroup& group, Arguments arguments, std::string_view raw);
+  void move_request(RequestGroup& group, std::size_t size);
   void add_data_command(RequestGroup& group, Arguments arguments);
 
   std::string input_;

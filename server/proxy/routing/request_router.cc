@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy_protocol/refusals.h"
 
 namespace redraft::proxy {
 namespace {
@@ -38,7 +38,7 @@ bool runs_alone(const RequestGroup& group) {
 }
 
 bool is_refused(const RequestGroup& group) {
-  return std::ranges::any_of(group.replies, is_misrouted);
+  return std::ranges::any_of(group.replies, protocol::is_misrouted);
 }
 
 void answer_with(RequestGroup& group, std::string_view reply) {
@@ -57,29 +57,23 @@ RequestRouter::RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover
                              std::uint64_t now_ms)
     : own_(own),
       routes_(routes),
-      replies_(std::move(handover.replies), handover.reply_mode),
+      replies_(client_.output(), handover.reply_mode),
       connections_(own, sockets, routes),
       ids_(ids),
       created_ms_(now_ms),
       now_ms_(now_ms),
-      input_ms_(now_ms),
-      active_ms_(now_ms),
-      bytes_in_since_read_(handover.requests.size() + replies_.size()) {
+      active_ms_(now_ms) {
+  client_.output() = std::move(handover.replies);
+  client_.received(handover.requests.size(), now_ms);
   grouper_.append(handover.requests);
 }
 
 // ---- The client's side
 
 void RequestRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
-  if (replies_.size() < ProxiedConnection::kWholeMax) bytes_in_since_read_ = 0;
-  bytes_in_since_read_ += bytes.size();
-  input_ms_ = active_ms_ = now_ms;
+  client_.received(bytes.size(), now_ms);
+  active_ms_ = now_ms;
   grouper_.append(bytes);
-}
-
-void RequestRouter::hang_up(std::uint64_t now_ms) {
-  half_closed_ = true;
-  gave_up_ = now_ms > input_ms_ + ProxiedConnection::kImmediateClose_ms;
 }
 
 bool RequestRouter::full(std::size_t bytes_max) const {
@@ -87,19 +81,34 @@ bool RequestRouter::full(std::size_t bytes_max) const {
   return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
 }
 
-// Held messages do not count, because they wait for a reply that has yet to be read.
-bool RequestRouter::unread(std::size_t tolerated_bytes) const {
-  const std::size_t readable = replies_.size() - replies_.held_push_bytes();
-  return readable > std::max<std::uint64_t>({ProxiedConnection::kUnreadMax, tolerated_bytes, bytes_in_since_read_});
+void RequestRouter::set_forwards_long_request(bool forwards) {
+  if (!std::exchange(forwards_long_request_, forwards) && forwards && !client_.closing()) send_groups();
+}
+
+// The router and a connection each have a copy of a request.
+void RequestRouter::trim_and_count(std::size_t kept, MemoryUse& use) {
+  const std::size_t begun = grouper_.rest().size();
+  const std::size_t size = groups_.empty() && begun != 0 ? grouper_.size_of_incomplete() : 0;
+  if (size > kLongMessage && size != SIZE_MAX) {
+    const std::size_t forwarded = std::min(use.requests, incomplete_bytes_sent_);
+    use.requests -= forwarded;
+    use.partial_request += begun + forwarded;
+    use.expected_request += 2 * size;
+  } else {
+    use.requests += begun + group_bytes_;
+  }
+  use.replies += client_.output().size() + replies_.held_push_bytes() + reply_bytes_;
+  use.idle += grouper_.trim(kept) + trim_buffer(client_.output(), kept);
 }
 
 void RequestRouter::advance(std::uint64_t now_ms) {
-  if (over_) return;
+  if (client_.closing()) return;
   now_ms_ = now_ms;
+  connections_.misroute_moved();
   connections_.collect(*this);
-  if (connections_.failed() && awaits_change_of_users()) return;
+  if (connections_.failure() && awaits_change_of_users()) return;
   // A client that has killed itself gets the reply of the first shard that closes its connection.
-  if (connections_.failed() && shards_to_answer_ > 0 && to_all_.has_reply()) {
+  if (connections_.failure() && shards_to_answer_ > 0 && to_all_.has_reply()) {
     exclusive_->replies = {to_all_.merge(*exclusive_)};
     exclusive_->progress = Progress::kAnswered;
   }
@@ -107,14 +116,27 @@ void RequestRouter::advance(std::uint64_t now_ms) {
   if (in_flight_ == 0 && exclusive_ != nullptr) finish_exclusive();
   if (exclusive_ == nullptr) connections_.follow_routes();
   deliver();
-  over_ = over_ || connections_.failed() || replies_.held_push_bytes() > kHeldPushBytesMax;
-  if (over_) return;
-  stopped_ ? drop_unsent_groups() : form_groups();
-  if (over_) return;
+  if (const std::optional<CloseReason> failure = connections_.failure()) client_.close(*failure);
+  if (replies_.held_push_bytes() > kHeldPushBytesMax) client_.close(CloseReason::kSlowShard);
+  if (client_.closing()) return;
+  if (client_.stopped()) {
+    drop_unsent_groups();
+  } else {
+    form_groups();
+  }
+  if (client_.closing()) return;
   send_groups();
   deliver();
   close_if_finished();
+  connections_.allow_parts_for(passable_group());
   check_invariants();
+}
+
+// Returns the oldest group if the router has nothing to do with its last reply but to pass it on.
+const RequestGroup* RequestRouter::passable_group() const {
+  if (groups_.empty() || groups_.front().progress != Progress::kSent) return nullptr;
+  const bool is_plain = shards_to_answer_ == 0 && !misrouted_ && !connections_.syncing() && replies_.shows_all();
+  return is_plain ? &groups_.front() : nullptr;
 }
 
 void RequestRouter::check_invariants() const {
@@ -127,19 +149,19 @@ void RequestRouter::check_invariants() const {
 bool RequestRouter::awaits_change_of_users() {
   return exclusive_ != nullptr && exclusive_->progress == Progress::kSent &&
          exclusive_->command->container == commands::CommandId::kAcl &&
-         !connections_.connection(exclusive_->shard).over();
+         !connections_.connection(exclusive_->shard).client().closing();
 }
 
 void RequestRouter::close_if_finished() {
   if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
   const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
-  if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) over_ = true;
-  if (!half_closed_) return;
+  if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) client_.close(CloseReason::kIdleTimeout);
+  if (!client_.half_closed()) return;
   // A client that has given up on a write may have made a newer one elsewhere, so the next leader must not get it.
   const bool awaits_error = grouper_.size_of_incomplete() == SIZE_MAX;
-  if (groups_.empty() && !awaits_error) over_ = true;
-  if (gave_up_) connections_.note_gave_up();
-  if (gave_up_ && connections_.awaits_leader()) over_ = true;
+  if (groups_.empty() && !awaits_error) client_.close(CloseReason::kClientLeft);
+  if (client_.gave_up()) connections_.note_gave_up();
+  if (connections_.are_abandoned_by(client_)) client_.close(CloseReason::kAbandoned);
   if (groups_.empty()) return;
   // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need
   // the connection, it stays open until the command has blocked. A leader of release 0.3.0 does not report that.
@@ -147,8 +169,8 @@ void RequestRouter::close_if_finished() {
   if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
   ProxiedConnection& connection = connections_.connection(oldest.shard);
   const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.open();
-  const bool blocked = gave_up_ || connection.blocked() || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
-  if ((is_last || blocked) && !connection.half_closed()) connection.hang_up();
+  const bool blocked = client_.gave_up() || connection.blocked() || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
+  if ((is_last || blocked) && !connection.client().half_closed()) connection.hang_up();
 }
 
 // ---- Sending
@@ -181,7 +203,7 @@ void RequestRouter::drop_unsent_groups() {
     groups_.pop_back();
   }
   next_ = std::min(next_, groups_.size());
-  over_ = groups_.empty();
+  if (groups_.empty()) client_.close(CloseReason::kProxyStopping);
 }
 
 // The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.
@@ -191,7 +213,8 @@ bool RequestRouter::awaits_client_id() const {
 
 void RequestRouter::send_groups() {
   if (awaits_client_id()) return;
-  while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !unread() && now_ms_ >= resend_ms_) {
+  while (exclusive_ == nullptr && !misrouted_ && !connections_.syncing() && !client_.unread() &&
+         now_ms_ >= resend_ms_) {
     while (next_ < groups_.size() && groups_[next_].progress != Progress::kWaiting) ++next_;
     if (groups_.empty()) return send_incomplete();
     if (next_ == groups_.size()) return;
@@ -250,7 +273,10 @@ bool RequestRouter::asks_for_lost_token(const RequestGroup& group) const {
 bool RequestRouter::try_send_to_all(RequestGroup& group) {
   for (const auto& [shard, leader] : routes_.others()) connections_.connection(shard);
   if (connections_.syncing()) return false;
-  if (group.count > 1) return send(group, kOwnShard), true;
+  if (group.count > 1) {
+    send(group, kOwnShard);
+    return true;
+  }
   to_all_.begin(group);
   std::string request = std::exchange(group.bytes, to_all_.request_for(kOwnShard, group.bytes));
   send(group, kOwnShard);
@@ -306,6 +332,7 @@ void RequestRouter::send(RequestGroup& group, ShardId shard) {
   group.progress = Progress::kSent;
   group.shard = last_shard_ = shard;
   group.sent_ms = now_ms_;
+  group.routes_version = routes_.version();
   group.watching = connections_.state(shard).is_watching();
   last_target_ = group.target;
   last_runs_alone_ = runs_alone(group);
@@ -330,7 +357,8 @@ void RequestRouter::send_incomplete() {
   const std::string_view begun = grouper_.rest();
   if (begun.size() <= incomplete_bytes_sent_) return;
   if (incomplete_bytes_sent_ == 0) {
-    const bool is_short = grouper_.size_of_incomplete() <= kRequestBufferedMax;
+    const std::size_t size = grouper_.size_of_incomplete();
+    const bool is_short = size <= kRequestBufferedMax || (!forwards_long_request_ && size != SIZE_MAX);
     if (is_short && (own_.authenticated() || !exceeds_limits_before_login(begun))) return;
     incomplete_shard_ = connections_.prepared_shard().value_or(shard_for(grouper_.describe_incomplete()));
     if (!own_.authenticated()) incomplete_shard_ = kOwnShard;
@@ -349,6 +377,7 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
     --group.replies_to_skip;
     return;
   }
+  reply_bytes_ += reply.size();
   // The last messages of a subscription must precede the reply that ends it.
   if (&group == exclusive_ && !group.command->has(commands::kSubscribes)) replies_.release_pushes();
   if (shards_to_answer_ > 0) {
@@ -361,7 +390,7 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
     }
     group.replies = {to_all_.merge(group)};
   } else {
-    misrouted_ = misrouted_ || is_misrouted(reply);
+    misrouted_ = misrouted_ || protocol::is_misrouted(reply);
     group.replies.push_back(std::move(reply));
     if (group.replies.size() < group.count) return;
   }
@@ -374,7 +403,7 @@ void RequestRouter::finish_exclusive() {
   RequestGroup& group = *std::exchange(exclusive_, nullptr);
   if (batch_.is(group)) {
     WriteIds::conclude(group);
-    over_ = !batch_.finish();
+    if (!batch_.finish()) client_.close(CloseReason::kStateLost);
     return;
   }
   if (group.progress != Progress::kAnswered) return;
@@ -412,12 +441,12 @@ void RequestRouter::reroute() {
 
 void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
   scripts_.forget(group.shard);
-  const std::optional<Misrouted> hint = parse_misrouted(group.replies.back());
+  const std::optional<protocol::Misrouted> hint = protocol::Misrouted::parse(group.replies.back());
   const bool is_exec = group.command->id == CommandId::kExec;
   // Commands that seemed to be queued were run directly if MULTI has failed.
-  const bool only_last = is_misrouted(group.replies.back()) && (is_exec || !group.has_transaction);
+  const bool only_last = protocol::is_misrouted(group.replies.back()) && (is_exec || !group.has_transaction);
   for (std::string& reply : group.replies) {
-    if (is_misrouted(reply)) reply = kSlotMovedError;
+    if (protocol::is_misrouted(reply)) reply = kSlotMovedError;
   }
   if (overtaken || !only_last || !group.resendable) return;
   if (group.watching && (is_exec || group.command->id == CommandId::kWatch)) {
@@ -440,15 +469,18 @@ void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
 
 // The reply to a command that changes the state waits until all shards have that state.
 void RequestRouter::deliver() {
-  if (connections_.syncing() && !connections_.failed()) return;
+  if (connections_.syncing() && !connections_.failure()) return;
   while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
     if (misrouted_ && is_refused(groups_.front())) break;
     WriteIds::conclude(groups_.front());
-    if (!replies_.write(groups_.front())) over_ = true;
+    for (const std::string& reply : groups_.front().replies) reply_bytes_ -= std::min(reply_bytes_, reply.size());
+    client_.answered(groups_.front().size, commands::may_block(*groups_.front().command));
+    if (!replies_.write(groups_.front())) client_.close(CloseReason::kHiddenError);
     group_bytes_ -= groups_.front().size;
     groups_.pop_front();
     next_ -= next_ > 0 ? 1 : 0;
   }
+  if (in_flight_ == 0 && groups_.empty()) reply_bytes_ = 0;  // some replies are replaced, or their groups sent again
   // An invalidation must not overtake the reply that it invalidates.
   const auto is_answered = [](const RequestGroup& group) { return group.progress == Progress::kAnswered; };
   if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();

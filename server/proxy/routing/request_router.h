@@ -27,9 +27,9 @@ class RequestRouter final : private ShardConnections::Listener {
   RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
                 std::uint64_t now_ms);
 
+  [[nodiscard]] ClientSide& client() { return client_; }
+  [[nodiscard]] const ClientSide& client() const { return client_; }
   void from_client(std::string_view bytes, std::uint64_t now_ms);
-  // Records that the client has half-closed its connection.
-  void hang_up(std::uint64_t now_ms);
   // Takes the connections' replies, and sends the requests that can go now.
   void advance(std::uint64_t now_ms);
 
@@ -37,13 +37,11 @@ class RequestRouter final : private ShardConnections::Listener {
   [[nodiscard]] bool is_between_requests() const {
     return groups_.empty() && grouper_.rest().empty() && !connections_.prepared_shard();
   }
-  void stop() { stopped_ = true; }
-  [[nodiscard]] std::string& to_client() { return replies_.bytes(); }
-  [[nodiscard]] bool half_closed() const { return half_closed_; }
-  [[nodiscard]] bool over() const { return over_; }
   [[nodiscard]] bool full(std::size_t bytes_max) const;
-  [[nodiscard]] bool unread(std::size_t tolerated_bytes = 0) const;
-  [[nodiscard]] std::size_t held() const { return grouper_.rest().size() + group_bytes_ + replies_.size(); }
+  [[nodiscard]] bool awaits_reply() const { return !groups_.empty(); }
+  void set_forwards_long_request(bool forwards);
+  // Leaves out the memory of the connections.
+  void trim_and_count(std::size_t kept, MemoryUse& use);
 
  private:
   using Progress = RequestGroup::Progress;
@@ -66,6 +64,8 @@ class RequestRouter final : private ShardConnections::Listener {
   void send_incomplete();
 
   void on_reply(RequestGroup& group, ShardId shard, std::string reply) override;
+  void on_reply_part(RequestGroup& group, std::string part) override { replies_.write_part(group, std::move(part)); }
+  [[nodiscard]] const RequestGroup* passable_group() const;
   void on_push(std::string_view message) override { replies_.hold_push(message); }
   void finish_exclusive();
   void reroute();
@@ -81,6 +81,7 @@ class RequestRouter final : private ShardConnections::Listener {
 
   ProxiedConnection& own_;
   ShardDirectory& routes_;
+  ClientSide client_;
   RequestGrouper grouper_;
   OrderedReplies replies_;
   ShardConnections connections_;
@@ -91,7 +92,8 @@ class RequestRouter final : private ShardConnections::Listener {
 
   std::deque<RequestGroup> groups_;  // those whose replies the client has not got yet
   std::size_t group_bytes_ = 0;
-  std::size_t next_ = 0;  // no group before this position is waiting to be sent
+  std::size_t reply_bytes_ = 0;  // at least those that wait in the groups
+  std::size_t next_ = 0;         // no group before this position is waiting to be sent
   std::size_t in_flight_ = 0;
   RequestGroup* exclusive_ = nullptr;  // the exclusive group that is in flight, or was answered in this turn
   std::size_t shards_to_answer_ = 0;   // of a group that has gone to every shard
@@ -109,16 +111,11 @@ class RequestRouter final : private ShardConnections::Listener {
   // A large request is forwarded while it arrives.
   std::size_t incomplete_bytes_sent_ = 0;
   ShardId incomplete_shard_ = kOwnShard;
+  bool forwards_long_request_ = true;
 
   std::uint64_t created_ms_;
   std::uint64_t now_ms_;
-  std::uint64_t input_ms_;
   std::uint64_t active_ms_;
-  std::uint64_t bytes_in_since_read_ = 0;
-  bool half_closed_ = false;
-  bool gave_up_ = false;  // the client waited for a reply before it half-closed
-  bool stopped_ = false;
-  bool over_ = false;
 };
 
 }  // namespace redraft::proxy

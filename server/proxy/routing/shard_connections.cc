@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "resp/reply_reader.h"
-#include "resp/request.h"
-#include "server/proxy/link/node_protocol.h"
+#include "server/proxy/client/reply_kinds.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::proxy {
 
@@ -34,9 +34,30 @@ void ShardConnections::send(ShardId shard, RequestGroup& group, std::string_view
 
 void ShardConnections::resume(ShardId shard) {
   const auto found = peers_.find(shard);
-  if (found == peers_.end() || found->second.proxied->half_closed()) return;
+  if (found == peers_.end() || found->second.proxied->client().half_closed()) return;
   found->second.awaited.push_back({.replies = 1});
-  found->second.proxied->from_client(resp::encode_request({"CLIENT", "PROXIED", "RESUME"}));
+  found->second.proxied->from_client(protocol::encode(protocol::Resume{}));
+}
+
+void ShardConnections::misroute_moved() {
+  for (auto& [shard, peer] : peers_) {
+    if (!peer.proxied->searching() || peer.proxied->awaits_outcome() || syncing()) continue;
+    const auto first = std::ranges::find_if(peer.awaited, &Awaited::is_for_client);
+    if (first == peer.awaited.end() || first->group->target != RequestGroup::Target::kSlot) continue;
+    // Only this shard knows which of the writes that are resent under ids have been overtaken by later ones.
+    if (first->group->id.may_have_run || first->group->id.doubts != peer.proxied->id_resends().doubts()) continue;
+    const ShardId owner = routes_.owner_of(first->group->slot);
+    if (owner != shard && routes_.version() != first->group->routes_version) {
+      peer.proxied->misroute_waiting({first->group->slot, owner});
+    }
+  }
+}
+
+void ShardConnections::allow_parts_for(const RequestGroup* group) {
+  for (auto& [shard, peer] : peers_) {
+    const bool is_next = group != nullptr && !peer.awaited.empty() && peer.awaited.front().group == group;
+    peer.proxied->set_passes_parts(is_next && group->replies_to_skip == 0 && peer.awaited.front().replies == 1);
+  }
 }
 
 void ShardConnections::collect(Listener& listener) {
@@ -45,6 +66,8 @@ void ShardConnections::collect(Listener& listener) {
       if (output.kind == ProxiedConnection::Output::Kind::kRetryAs) {
         RequestGroup& group = *peer.awaited.front().group;
         if (group.count == 1) group.bytes = std::move(output.bytes);
+      } else if (output.kind == ProxiedConnection::Output::Kind::kPart) {
+        listener.on_reply_part(*peer.awaited.front().group, std::move(output.bytes));
       } else if (output.kind == ProxiedConnection::Output::Kind::kReply && !peer.awaited.empty()) {
         take_reply(shard, peer, std::move(output.bytes), listener);
       } else if (shard == shard_of_channels() || is_wanted_message(output.bytes)) {
@@ -57,8 +80,8 @@ void ShardConnections::collect(Listener& listener) {
       for (const Awaited& awaited : std::exchange(peer.awaited, {})) syncs_pending_ -= awaited.replies;
     }
     // The last request of a half-closed connection may have been misrouted, and can still go to another shard.
-    const bool has_finished = peer.proxied->half_closed() && peer.awaited.empty();
-    failed_ = failed_ || (peer.proxied->over() && !has_finished);
+    const bool has_finished = peer.proxied->client().half_closed() && peer.awaited.empty();
+    if (!failure_ && !has_finished) failure_ = peer.proxied->client().close_reason();
   }
 }
 
@@ -69,7 +92,7 @@ void ShardConnections::take_reply(ShardId shard, Peer& peer, std::string reply, 
   if (!awaited.is_sync) return;
   ensure(syncs_pending_ > 0, "each request that copies the state to a shard was counted");
   --syncs_pending_;
-  failed_ = failed_ || reply.starts_with('-');
+  if (!failure_ && reply.starts_with('-')) failure_ = CloseReason::kStateLost;
 }
 
 // A published message reaches every shard, so only a shard's own events count. A message may also arrive after the
@@ -130,13 +153,13 @@ void ShardConnections::reset() {
 }
 
 void ShardConnections::follow_routes() {
-  if (moves_subscriptions_ && !failed_) continue_moving_subscriptions();
+  if (moves_subscriptions_ && !failure_) continue_moving_subscriptions();
   std::erase_if(peers_, [this](const auto& entry) {
     const auto& [shard, peer] = entry;
     if (shard == kOwnShard || routes_.others().contains(shard) || !peer.awaited.empty()) return false;
     // The client is closed if it has subscriptions, watched keys or a transaction there.
     const bool is_needed = shard == subscriber_ || state(shard).is_watching() || state(shard).is_prepared();
-    failed_ = failed_ || is_needed;
+    if (!failure_ && is_needed) failure_ = CloseReason::kShardRemoved;
     if (!is_needed) sockets_.disconnect(shard);
     return !is_needed;
   });
@@ -158,12 +181,14 @@ std::optional<ShardId> ShardConnections::prepared_shard() const {
 }
 
 void ShardConnections::note_gave_up() {
-  for (auto& [shard, peer] : peers_) peer.proxied->note_gave_up();
+  for (auto& [shard, peer] : peers_) peer.proxied->client().note_gave_up();
 }
 
-bool ShardConnections::awaits_leader() const {
-  return std::ranges::any_of(
-      peers_, [](const auto& peer) { return !peer.second.awaited.empty() && peer.second.proxied->searching(); });
+bool ShardConnections::are_abandoned_by(const ClientSide& client) const {
+  return std::ranges::any_of(peers_, [&client](const auto& peer) {
+    const ProxiedConnection& proxied = *peer.second.proxied;
+    return std::ranges::any_of(peer.second.awaited, &Awaited::is_for_client) && proxied.is_abandoned_by(client);
+  });
 }
 
 }  // namespace redraft::proxy

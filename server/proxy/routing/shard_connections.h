@@ -29,6 +29,7 @@ class ShardConnections {
    public:
     virtual ~Listener() = default;
     virtual void on_reply(RequestGroup& group, ShardId shard, std::string reply) = 0;
+    virtual void on_reply_part(RequestGroup& group, std::string part) = 0;
     virtual void on_push(std::string_view message) = 0;
   };
 
@@ -44,6 +45,10 @@ class ShardConnections {
   void send(ShardId shard, RequestGroup& group, std::string_view requests, std::size_t count);
   // Tells a leader that has refused a misrouted request to accept requests again.
   void resume(ShardId shard);
+  // Has the requests refused that wait for a shard without a reachable leader, if the routes now name another owner.
+  void misroute_moved();
+  // Lets the last reply of this group be passed on as it arrives, and no other. `group` may be null.
+  void allow_parts_for(const RequestGroup* group);
   // Passes everything that has arrived to the listener.
   void collect(Listener& listener);
 
@@ -56,15 +61,15 @@ class ShardConnections {
   // Closes the connections to shards that have left, and opens those to new shards if the client needs their events.
   void follow_routes();
 
-  // Returns true if a connection has ended or could not take the client's state, so the client must be closed.
-  [[nodiscard]] bool failed() const { return failed_; }
+  // Returns why the client must be closed, if a connection has ended or could not take the client's state.
+  [[nodiscard]] std::optional<CloseReason> failure() const { return failure_; }
   [[nodiscard]] ShardId shard_of_channels() const { return subscriber_.value_or(routes_.home()); }
   [[nodiscard]] bool subscribed() const { return subscriber_.has_value(); }
   [[nodiscard]] std::optional<ShardId> shard_of_watches() const;
   // Returns the shard whose connection is in a transaction, or has CLIENT ONCE or CLIENT CACHING pending.
   [[nodiscard]] std::optional<ShardId> prepared_shard() const;
-  // Returns true if requests are waiting for a shard's next leader.
-  [[nodiscard]] bool awaits_leader() const;
+  // Returns true if the client has closed, and a request that a connection holds for it must not run any more.
+  [[nodiscard]] bool are_abandoned_by(const ClientSide& client) const;
   void note_gave_up();
 
  private:
@@ -72,6 +77,8 @@ class ShardConnections {
     RequestGroup* group = nullptr;  // null for the proxy's own requests
     std::size_t replies = 0;
     bool is_sync = false;
+
+    [[nodiscard]] bool is_for_client() const { return group != nullptr || is_sync; }
   };
   struct Peer {
     ProxiedConnection* proxied = nullptr;
@@ -91,7 +98,7 @@ class ShardConnections {
   std::optional<ShardId> subscriber_;
   std::size_t syncs_pending_ = 0;
   bool moves_subscriptions_ = false;
-  bool failed_ = false;
+  std::optional<CloseReason> failure_;
 };
 
 }  // namespace redraft::proxy

@@ -3,32 +3,25 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/proxy/link/node_protocol.h"
 #include "server/store/slot.h"
 
 namespace redraft::proxy {
 
-void ShardDirectory::update(std::string_view text) {
+void ShardDirectory::update(const std::optional<protocol::Routes>& routes) {
   others_.clear();
   const std::vector<ShardId> previous = std::exchange(owners_, {});
   home_ = kOwnShard;
-  if (text.empty()) return;
-  const auto next_shard = [&text] { return static_cast<ShardId>(take_number(text)); };
-  self_ = next_shard();
-  home_ = renumbered(next_shard());
-  orders_across_shards_ = take_word(text) == "all";
-  retries_writes_ = take_word(text) == "yes";
-  idle_timeout_ms_ = take_number(text) * 1000;
-  for (std::uint64_t left = take_number(text); left > 0 && !text.empty(); --left) {
-    Leader& leader = others_[next_shard()];
-    leader.term = take_number(text);
-    leader.address = take_word(text);
-  }
+  if (!routes) return;
+  self_ = routes->self;
+  home_ = renumbered(routes->home);
+  orders_across_shards_ = routes->orders_across_shards;
+  retries_writes_ = routes->writes_get_ids;
+  idle_timeout_ms_ = routes->idle_timeout_s * 1000;
+  for (const auto& [shard, term, leader] : routes->shards) others_[shard] = {term, leader};
   others_.erase(self_);
-  while (!text.empty()) {
-    const std::uint64_t end = std::min<std::uint64_t>(take_number(text) + 1, store::kSlotCount);
-    const ShardId owner = next_shard();
-    owners_.resize(end, others_.contains(owner) ? owner : kOwnShard);
+  for (const auto& [last_slot, owner] : routes->slots) {
+    owners_.resize(std::min<std::size_t>(last_slot + std::size_t{1}, store::kSlotCount),
+                   others_.contains(owner) ? owner : kOwnShard);
   }
   owners_.resize(store::kSlotCount, kOwnShard);
   if (owners_ != previous) ++version_;

@@ -2,10 +2,11 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
+#include "server/proxy_protocol/replies.h"
 #include "server/store/slot_table.h"
 
 namespace redraft::proxy {
@@ -28,8 +29,8 @@ class ShardDirectory {
     std::string address;  // host:port
   };
 
-  // Replaces the routes by those in a reply to CLIENT PROXIED VIEW. An empty text means that there is one shard.
-  void update(std::string_view text);
+  // Replaces the routes by those of a node's view, which has none if there is one shard.
+  void update(const std::optional<protocol::Routes>& routes);
   // Records what a leader has said about a slot, until the next update. Returns the owner as `owner_of` would.
   ShardId learn(std::uint32_t slot, ShardId owner);
 

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "server/proxy/proxy_port.h"
@@ -10,8 +12,8 @@ namespace redraft::proxy {
 
 [[nodiscard]] std::string_view standalone_usage();
 
-// Returns the options of a standalone proxy's port, or an error for the operator. A directive that only a node acts on
-// is refused.
-[[nodiscard]] Result<ProxyPort::Options> standalone_options(const replica::Settings& settings);
+// Returns the options of a standalone proxy's port, or an error for the operator. It resolves the names in `bind`.
+[[nodiscard]] Result<ProxyPort::Options> standalone_options(const replica::Settings& settings,
+                                                            std::vector<std::string> nodes);
 
 }  // namespace redraft::proxy

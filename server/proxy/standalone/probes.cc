@@ -1,14 +1,41 @@
 #include "server/proxy/standalone/probes.h"
 
 #include <chrono>
+#include <limits>
 #include <utility>
 
 #include "server/http/exposition.h"
 #include "server/net/clock.h"
 #include "server/net/polled_socket.h"
+#include "server/proxy/standalone/process_report.h"
 #include "server/replica/version.h"
 
 namespace redraft::proxy {
+namespace {
+
+void add_statistics(const Statistics& statistics, http::Exposition& page) {
+  page.family("redraft_proxy_closed_clients_total", "counter", "The clients that were closed or refused.");
+  for (std::size_t i = 0; i < kCloseReasons.size(); ++i) {
+    page.sample({{"reason", kCloseReasons.at(i).label}}, static_cast<double>(statistics.closes.at(i)));
+  }
+  page.family("redraft_proxy_errors_total", "counter",
+              "The requests that got -CLUSTERDOWN from the proxy, or -INDOUBT.");
+  for (std::size_t i = 0; i < kErrorCauseLabels.size(); ++i) {
+    page.sample({{"reason", kErrorCauseLabels.at(i)}}, static_cast<double>(statistics.errors.at(i)));
+  }
+  page.family("redraft_proxy_request_duration_seconds", "histogram",
+              "The time from a request to its reply, sampled for one request of a client at a time.");
+  http::Exposition::Buckets buckets;
+  double count = 0;
+  for (std::size_t i = 0; i < Statistics::kLatencyBounds_us.size(); ++i) {
+    count += static_cast<double>(statistics.latencies.at(i));
+    buckets.emplace_back(static_cast<double>(Statistics::kLatencyBounds_us.at(i)) / 1e6, count);
+  }
+  page.histogram({}, buckets, count + static_cast<double>(statistics.latencies.back()),
+                 static_cast<double>(statistics.latency_sum_us) / 1e6);
+}
+
+}  // namespace
 
 Status Probes::listen(const std::vector<net::ListenAddress>& addresses) {
   constexpr std::uint32_t kBacklog = 128;
@@ -74,6 +101,24 @@ std::string Probes::metrics(const ProxyPort::Report& report) const {
   add("redraft_proxy_connections_received_total", "counter", "The clients that were accepted.",
       report.accepted_clients);
   add("redraft_proxy_buffered_bytes", "gauge", "The requests and replies that the proxy holds.", report.buffered_bytes);
+  add("redraft_proxy_max_clients", "gauge", "The most clients that maxclients and the open files allow.",
+      report.clients_max);
+  add("redraft_proxy_memory_bytes", "gauge", "The memory that the process uses, without its files.",
+      process_.footprint_bytes);
+  add("redraft_proxy_memory_max_bytes", "gauge", "The memory that the process may use.", process_.usable_memory_bytes);
+  add("redraft_proxy_shards_in_outage", "gauge", "The shards whose leader the proxy lacks or cannot reach.",
+      report.shards_in_outage);
+  add("redraft_proxy_unreachable_nodes", "gauge", "The nodes that their peers reach, and the proxy does not.",
+      report.unreachable_nodes);
+  add("redraft_proxy_tls_reload_failed", "gauge", "Whether changed certificate files could not be loaded.",
+      process_.tls_reload_error.empty() ? 0 : 1);
+  page.family("redraft_proxy_certificate_expires_in_seconds", "gauge",
+              "Time until a certificate expires; +Inf if there is none.");
+  for (const auto& [kind, left_s] : certificate_lifetimes(process_)) {
+    page.sample({{"certificate", kind}},
+                left_s ? static_cast<double>(*left_s) : std::numeric_limits<double>::infinity());
+  }
+  add_statistics(report.statistics, page);
   return page.result();
 }
 

@@ -10,6 +10,7 @@
 #include "server/http/http_server.h"
 #include "server/net/listener.h"
 #include "server/proxy/proxy_port.h"
+#include "server/replica/process_view.h"
 
 namespace redraft::proxy {
 
@@ -17,8 +18,9 @@ namespace redraft::proxy {
 // even if the proxy's thread is stalled.
 class Probes {
  public:
-  // Both arguments must outlive this object.
-  Probes(uv_loop_t* loop, const ProxyPort& port) : loop_(loop), port_(port) {}
+  // All arguments must outlive this object.
+  Probes(uv_loop_t* loop, const ProxyPort& port, const replica::local::ProcessView& process)
+      : loop_(loop), port_(port), process_(process) {}
 
   [[nodiscard]] Status listen(const std::vector<net::ListenAddress>& addresses);
   // Closes connections that have timed out. Call it at least once a second.
@@ -33,6 +35,7 @@ class Probes {
 
   uv_loop_t* loop_;
   const ProxyPort& port_;
+  const replica::local::ProcessView& process_;
   bool stopping_ = false;
   http::HttpServer server_{[this](const http::Request& request) { server_.answer(request.number, answer(request)); }};
   net::UniqueHandle<uv_poll_t> poll_;

@@ -11,14 +11,19 @@
 #include <utility>
 #include <vector>
 
+#include "server/http/units.h"
+#include "server/net/crash_report.h"
 #include "server/net/exit_status.h"
-#include "server/net/log.h"
 #include "server/net/process.h"
+#include "server/net/process_view.h"
 #include "server/net/say.h"
+#include "server/net/startup.h"
 #include "server/net/tls/certificates.h"
 #include "server/net/tls/directives.h"
 #include "server/proxy/standalone/options.h"
 #include "server/proxy/standalone/probes.h"
+#include "server/proxy/standalone/process_report.h"
+#include "server/replica/settings/proxy_settings.h"
 #include "server/replica/version.h"
 
 namespace redraft::proxy {
@@ -38,6 +43,7 @@ class Process {
 
  private:
   void share_settings();
+  void measure();
   void tick_every(std::uint64_t interval_ms);
   void tick();
   void signalled();
@@ -46,6 +52,7 @@ class Process {
   net::Loop loop_;
   net::tls::Certificates certificates_;
   net::SharedSettings shared_;
+  replica::local::ProcessView view_;  // at most a second old
   std::unique_ptr<ProxyPort> port_;
   std::optional<Probes> probes_;
   std::vector<net::UniqueHandle<uv_signal_t>> signals_;
@@ -64,12 +71,18 @@ Status Process::open(const ProxyPort::Options& options) {
   auto port = ProxyPort::open(options, shared_);
   if (!port.ok()) return port.error();
   port_ = std::move(port).value();
+  measure();
+  say::notice("The proxy may use {} of memory", http::size_text(static_cast<double>(view_.usable_memory_bytes)));
+  if (const std::size_t clients_max = port_->report().clients_max; clients_max < settings_.values().maxclients) {
+    say::warning("The limit on open files allows only {} clients, but maxclients is {}", clients_max,
+                 settings_.values().maxclients);
+  }
   timer_ = net::make_handle<uv_timer_t>(this, [this](uv_timer_t* timer) { return uv_timer_init(loop_.get(), timer); });
   tick_every(kUpkeepEvery_ms);
   if (*settings_.find("http-port") == "0") return Done{};
   const auto addresses = net::parse_listen_addresses(*settings_.find("http-bind"), *settings_.find("http-port"));
   if (!addresses.ok()) return addresses.error();
-  return probes_.emplace(loop_.get(), *port_).listen(*addresses);
+  return probes_.emplace(loop_.get(), *port_, view_).listen(*addresses);
 }
 
 void Process::share_settings() {
@@ -82,6 +95,13 @@ void Process::share_settings() {
                .peer_addresses = std::make_shared<net::HostAddresses>()});
 }
 
+// Reading the view also returns freed pages to the system before they could matter.
+void Process::measure() {
+  view_ = net::read_process_view();
+  certificates_.show(view_);
+  port_->describe_process(describe_process(settings_, view_, port_->report().clients_max));
+}
+
 void Process::tick_every(std::uint64_t interval_ms) {
   const auto notify = [](uv_timer_t* timer) noexcept { static_cast<Process*>(timer->data)->tick(); };
   uv_timer_start(timer_.get(), notify, interval_ms, interval_ms);
@@ -91,6 +111,7 @@ void Process::tick() {
   if (probes_) probes_->serve();
   if (!exit_by_ms_) {
     certificates_.watch_files();
+    measure();
     return share_settings();
   }
   if (port_->clients_are_leaving()) {
@@ -131,14 +152,14 @@ void release_startup_pages() {
   dl_iterate_phdr(release, nullptr);
 }
 
-Status serve(const replica::Settings& settings, const ProxyPort::Options& options) {
-  if (!net::is_supervised(*settings.find("supervised")) && settings.values().daemonize) {
-    if (const Status detached = net::daemonize(); !detached.ok()) return detached;
-  }
+Status serve(const replica::Settings& settings, const std::vector<std::string>& nodes) {
   say::notice("redraft {} (commit {}), pid {}, is starting as a proxy for {}", replica::kRedraftVersion,
-              replica::kRedraftCommit, getpid(), fmt::join(options.nodes, ", "));
+              replica::kRedraftCommit, getpid(), fmt::join(nodes, ", "));
+  const auto options = standalone_options(settings, nodes);
+  if (!options.ok()) return options.error();
+  const net::CrashReporter crash_reporter(settings.values().log_file, nullptr);
   Process process(settings);
-  if (const Status opened = process.open(options); !opened.ok()) return opened;
+  if (const Status opened = process.open(*options); !opened.ok()) return opened;
   const net::PidFile pid_file(settings.values().pid_file);
   say::notice("Ready to accept connections");
   net::tell_service_manager("STATUS=Ready to accept connections\nREADY=1\n");
@@ -163,14 +184,15 @@ int run_standalone(std::span<const std::string> arguments) {
   std::vector<std::string> warnings;
   const auto settings = replica::Settings::from_command_line(arguments, warnings);
   if (!settings.ok()) return print_error(settings.error());
-  const auto options = standalone_options(*settings);
-  if (!options.ok()) return print_error(options.error());
+  const auto nodes = replica::check_proxy_settings(*settings);
+  if (!nodes.ok()) return print_error(nodes.error());
   net::ignore_signals();
-  net::set_log_form(net::log_form(*settings->find("log-format"), *settings->find("log-timestamp-format")));
-  const Status log = net::start_log(settings->values().log_file, settings->values().log_level);
-  if (!log.ok()) return print_error(log.error());
+  if (const Status log = net::start_log(*settings); !log.ok()) return print_error(log.error());
+  if (const std::uint64_t bytes = std::stoull(*settings->find("maxmemory")); bytes != 0)
+    net::limit_usable_memory(bytes);
+  if (const auto status = net::begin_process(*settings)) return static_cast<int>(*status);
   for (const std::string& warning : warnings) say::warning("{}", warning);
-  const Status served = serve(*settings, *options);
+  const Status served = serve(*settings, *nodes);
   if (!served.ok()) say::fatal("{}", served.error().message);
   return static_cast<int>(served.ok() ? net::ExitStatus::kClean : net::ExitStatus::kConfiguration);
 }

@@ -17,14 +17,14 @@ constexpr std::uint64_t kGroupGoneAfter_ms = 2000;
 
 void LeaderWatch::tick() {
   if (!upstream_.is_standalone()) {
-    NodeQuery& own = queries_.try_emplace("", upstream_.links, "").first->second;
+    NodeQuery& own = queries_.try_emplace("", upstream_, "").first->second;
     upstream_.node_is_busy = own.is_overdue();
     return own.ask();
   }
   const std::uint64_t now_ms = upstream_.host.now_ms();
   if (group_answers()) heard_ms_ = now_ms;
   if (group_.empty() || now_ms >= heard_ms_ + kGroupGoneAfter_ms) choose_group();
-  upstream_.trouble = group_answers() ? std::string() : explain_silence();
+  upstream_.trouble = group_answers() ? Link::Failure() : explain_silence();
   const Demand demand = std::exchange(upstream_.demand, Demand::kIdle);
   const auto leader = upstream_.leader ? queries_.find(upstream_.leader->address) : queries_.end();
   const bool leader_answers = leader != queries_.end() && leader->second.view() && group_answers();
@@ -40,22 +40,21 @@ void LeaderWatch::ask_members() {
   std::erase_if(queries_, [&wanted](const auto& query) { return !wanted.contains(query.first); });
   std::size_t position = ++turn_;
   for (const std::string& address : wanted) {
-    NodeQuery& query = queries_.try_emplace(address, upstream_.links, address).first->second;
-    if (position++ % wanted.size() == 0 || !is_idle_ || !query.view()) query.ask();
+    NodeQuery& query = queries_.try_emplace(address, upstream_, address).first->second;
+    if (position++ % wanted.size() == 0 || !is_idle_ || !query.view()) query.ask(wanted.size());
   }
 }
 
 // The seeds and the other shards can tell where the home shard is, if its known members do not.
 std::set<std::string> LeaderWatch::wanted_nodes() const {
-  std::set<std::string> wanted(members_.begin(), members_.end());
+  std::set<std::string> wanted = members_;
   bool member_answers = false;
   for (const auto& [address, query] : queries_) {
     const std::optional<View>& view = query.view();
     if (!view) continue;
-    const bool is_listed = std::ranges::find(members_, address) != members_.end();
-    member_answers = member_answers || (is_listed && view->home_group == group_);
-    if (is_listed || !upstream_.leader || !group_answers())
-      wanted.insert(view->home_nodes.begin(), view->home_nodes.end());
+    const bool is_listed = members_.contains(address);
+    member_answers = member_answers || (is_listed && view->home_group() == group_);
+    if (is_listed || !upstream_.leader || !group_answers()) wanted.merge(addresses_in(view->home_nodes));
   }
   if (upstream_.leader && member_answers) return wanted;
   wanted.insert(seeds_.begin(), seeds_.end());
@@ -66,7 +65,7 @@ std::set<std::string> LeaderWatch::wanted_nodes() const {
 
 bool LeaderWatch::group_answers() const {
   return !group_.empty() && std::ranges::any_of(queries_, [this](const auto& query) {
-    return query.second.view() && query.second.view()->home_group == group_;
+    return query.second.view() && query.second.view()->home_group() == group_;
   });
 }
 
@@ -75,7 +74,7 @@ void LeaderWatch::choose_group() {
   std::map<std::string, std::size_t> votes;
   for (const auto& [address, query] : queries_) {
     const std::optional<View>& view = query.view();
-    if (view && view->leader && !view->home_group.empty()) ++votes[view->home_group];
+    if (view && view->leader && !view->home_group().empty()) ++votes[std::string(view->home_group())];
   }
   if (votes.empty()) return;
   group_ = std::ranges::max_element(votes, {}, [](const auto& vote) { return vote.second; })->first;
@@ -84,12 +83,14 @@ void LeaderWatch::choose_group() {
 }
 
 // A node that has refused the proxy says more than one that cannot be reached.
-std::string LeaderWatch::explain_silence() const {
-  std::string why;
+Link::Failure LeaderWatch::explain_silence() const {
+  Link::Failure why;
   for (const auto& [address, query] : queries_) {
     const Opening::Failure& failure = query.failure();
-    const bool has_refused = !failure.mismatch.empty() || !failure.rejection.empty();
-    if (has_refused || (why.empty() && !failure.reason.empty())) why = "the node at " + address + ": " + failure.reason;
+    const bool has_refused = failure.kind == Link::Failure::Kind::kRefused;
+    if (has_refused || (why.reason.empty() && !failure.reason.empty())) {
+      why = {"the node at " + address + ": " + failure.reason, failure.kind};
+    }
     if (has_refused) break;
   }
   return why;
@@ -110,12 +111,12 @@ LeaderWatch::News LeaderWatch::step() {
 
 void LeaderWatch::follow_own_node() {
   const std::optional<View>& view = queries_.at("").view();
-  upstream_.leader = view ? view->leader : std::nullopt;
+  upstream_.leader.reset();
   if (!view) return;
-  if (upstream_.leader) upstream_.leader->is_own_node = view->is_from_leader;
+  if (view->leader) upstream_.leader = {view->leader->term, view->leader->is_this_node, view->leader->address};
   upstream_.election_timeout_ms = view->election_timeout_ms;
   upstream_.links.credentials().update(view->identities);
-  upstream_.routes.update(view->shards);
+  upstream_.routes.update(view->routes);
 }
 
 // While no member answers, the last leader stays: all of them may be busy with one long command.
@@ -125,10 +126,10 @@ LeaderWatch::News LeaderWatch::follow_members() {
   if (view == nullptr) return {};
   const std::uint64_t terms_before = sum_of_terms();
   term_ = view->leader->term;
-  members_ = view->home_nodes;
-  upstream_.leader = view->leader;
+  members_ = addresses_in(view->home_nodes);
+  upstream_.leader = {.term = term_, .address = view->leader->address};
   upstream_.election_timeout_ms = view->election_timeout_ms;
-  upstream_.routes.update(view->shards);
+  upstream_.routes.update(view->routes);
   return {sum_of_terms() != terms_before, upstream_.links.credentials().update(view->identities)};
 }
 
@@ -136,12 +137,12 @@ LeaderWatch::News LeaderWatch::follow_members() {
 const View* LeaderWatch::best_view() const {
   const bool ignores_terms = planted::is(planted::Bug::kOldTermBelieved);
   const auto rank = [=](const View& view) {
-    return std::tuple(ignores_terms ? 0 : view.leader->term, view.is_from_leader);
+    return std::tuple(ignores_terms ? 0 : view.leader->term, view.leader->is_this_node);
   };
   const View* best = nullptr;
   for (const auto& [address, query] : queries_) {
     const std::optional<View>& view = query.view();
-    if (!view || !view->leader || group_.empty() || view->home_group != group_) continue;
+    if (!view || !view->leader || group_.empty() || view->home_group() != group_) continue;
     if (view->leader->term < term_ && !ignores_terms) continue;
     if (best == nullptr || rank(*view) > rank(*best)) best = &*view;
   }

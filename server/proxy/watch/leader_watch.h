@@ -31,6 +31,7 @@ class LeaderWatch {
   // Call it in each event loop iteration, outside the sockets' callbacks.
   [[nodiscard]] News step();
   [[nodiscard]] std::size_t answering_nodes() const;
+  [[nodiscard]] const NodeQueries& queries() const { return queries_; }
   // Returns true if this is a standalone proxy, no client has waited at the last tick, and the leader answers.
   [[nodiscard]] bool is_idle() const { return is_idle_; }
 
@@ -42,16 +43,16 @@ class LeaderWatch {
   [[nodiscard]] News follow_members();
   [[nodiscard]] const View* best_view() const;
   [[nodiscard]] bool group_answers() const;
-  [[nodiscard]] std::string explain_silence() const;
+  [[nodiscard]] Link::Failure explain_silence() const;
   [[nodiscard]] std::uint64_t sum_of_terms() const;
 
   Upstream& upstream_;
   const std::vector<std::string> seeds_;
-  std::map<std::string, NodeQuery> queries_;  // by address
+  NodeQueries queries_;
 
   // The state of a standalone proxy.
   std::string group_;  // of the home shard; empty until one has answered
-  std::vector<std::string> members_;
+  std::set<std::string> members_;
   std::uint64_t term_ = 0;      // the highest in which a leader of that group was named
   std::uint64_t heard_ms_ = 0;  // the last tick at which a member had a view
   std::uint64_t asked_ms_ = 0;

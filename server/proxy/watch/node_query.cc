@@ -1,38 +1,27 @@
 #include "server/proxy/watch/node_query.h"
 
 #include "resp/reply_reader.h"
-#include "resp/request.h"
-#include "server/proxy/link/node_protocol.h"
 
 namespace redraft::proxy {
 namespace {
 
 constexpr std::uint64_t kOverdueAfter_ms = 2000;
 constexpr std::uint64_t kQueryOpeningEvery_ms = 300;
+constexpr std::uint64_t kReportEvery_ms = 500;
 constexpr std::size_t kViewBytesMax = std::size_t{4} << 20;
-
-std::optional<View> parse_view(const resp::Reply& reply) {
-  const std::vector<resp::Reply>& parts = reply.elements;
-  if (parts.size() < 6) return std::nullopt;
-  View view;
-  if (std::string_view leader = parts[0].text; !leader.empty()) {
-    const std::uint64_t term = take_number(leader);
-    view.is_from_leader = take_number(leader) != 0;
-    view.leader = {.term = term, .address = std::string(leader)};
-  }
-  view.shards = parts[1].text;
-  view.identities = parts[2].text;
-  view.election_timeout_ms = static_cast<std::uint64_t>(parts[3].integer);
-  if (parts[4].integer != 0) view.home_group = Credentials::group_in(view.identities);
-  for (std::string_view nodes = parts[5].text; !nodes.empty();) {
-    if (const std::string_view address = take_word(nodes); !address.empty()) view.home_nodes.emplace_back(address);
-  }
-  return view;
-}
 
 }  // namespace
 
-void NodeQuery::ask() {
+std::set<std::string> addresses_in(std::string_view list) {
+  std::set<std::string> addresses;
+  for (const std::string_view address : protocol::split_words(list)) {
+    if (!address.empty()) addresses.emplace(address);
+  }
+  return addresses;
+}
+
+void NodeQuery::ask(std::uint64_t interval_s) {
+  interval_s_ = interval_s;
   Host& host = links_.host();
   // The node decides when it accepts a connection whether to report plain ports or TLS ports.
   const std::uint64_t tls_version = host.settings().tls_version;
@@ -40,14 +29,19 @@ void NodeQuery::ask() {
   if (socket_ == nullptr && address_.empty()) adopt(host.connect_to_own_node());
   if (socket_ == nullptr && !address_.empty() && !opening_ && host.now_ms() >= next_opening_ms_) {
     next_opening_ms_ = host.now_ms() + kQueryOpeningEvery_ms;
-    opening_.emplace(host, address_, links_.credentials().proof_for_any_node(), std::vector<std::string>{"WATCH"});
+    opening_.emplace(host, address_, links_.credentials().proof_for_any_node(), protocol::WatchCluster{});
   }
   if (socket_ == nullptr || awaited_replies_ > 0) return;
   for (const auto& [identity, address, reason] : links_.credentials().take_mismatches()) {
-    output_ += resp::encode_request({"CLIENT", "PROXIED", "MISMATCH", identity, address, reason});
+    output_ += protocol::encode(protocol::ReportMismatch{identity, address, reason});
     ++awaited_replies_;
   }
-  output_ += resp::encode_request({"CLIENT", "PROXIED", "VIEW"});
+  if (!report_.empty() && (!view_ || host.now_ms() >= reported_ms_ + kReportEvery_ms)) {
+    reported_ms_ = host.now_ms();
+    output_ += protocol::encode(protocol::AskView{"interval_seconds=" + std::to_string(interval_s) + ',' + report_});
+  } else {
+    output_ += protocol::encode(protocol::AskView{});
+  }
   ++awaited_replies_;
   asked_ms_ = host.now_ms();
 }
@@ -61,7 +55,7 @@ bool NodeQuery::step() {
   if (opening_ && opening_->state() == Opening::State::kProven) {
     adopt(opening_->take_socket());
     opening_.reset();
-    ask();
+    ask(interval_s_);
   }
   if (socket_ == nullptr) return false;
   socket_->write(output_);
@@ -86,7 +80,8 @@ bool NodeQuery::take_replies() {
     if (read.outcome != resp::ReplyRead::Outcome::kReply) return false;
     input_.erase(0, read.consumed);
     if (--awaited_replies_ > 0) continue;
-    view_ = parse_view(read.reply);
+    view_ = View::parse(read.reply);
+    view_ms_ = links_.host().now_ms();
     failure_ = {view_ ? "" : "it is not ready"};
     return true;
   }

@@ -2,8 +2,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,30 +16,23 @@
 
 namespace redraft::proxy {
 
-// One node's reply to CLIENT PROXIED VIEW (docs/internals/proxy-protocol.md#finding-the-leaders).
-struct View {
-  std::optional<KnownLeader> leader;  // of the node's group
-  bool is_from_leader = false;
-  std::string shards;
-  std::string identities;
-  std::uint64_t election_timeout_ms = 0;
-  std::string home_group;               // the node's group if that is the home shard, and otherwise empty
-  std::vector<std::string> home_nodes;  // addresses
-};
+using protocol::View;
 
 // The connection on which a proxy asks one node for its view. It connects again whenever it has to.
 class NodeQuery final : private multiplex::ByteStream::Owner {
  public:
   // An empty `address` is that of this process's node.
-  NodeQuery(Links& links, std::string address) : links_(links), address_(std::move(address)) {}
+  NodeQuery(Upstream& upstream, std::string address)
+      : links_(upstream.links), report_(upstream.report), address_(std::move(address)) {}
 
-  // Asks unless the previous question is unanswered.
-  void ask();
+  // Asks unless the previous question is unanswered. The node is told to expect the next within `interval_s`.
+  void ask(std::uint64_t interval_s = 1);
   // Call it in each event loop iteration, outside the sockets' callbacks. Returns true if `view` has changed.
   [[nodiscard]] bool step();
 
   // Returns the last view, unless the connection has failed since. Another node than the own one also fails by silence.
   [[nodiscard]] const std::optional<View>& view() const { return view_; }
+  [[nodiscard]] std::uint64_t view_ms() const { return view_ms_; }
   // Returns why there is no view. The reason is empty until the first failure.
   [[nodiscard]] const Opening::Failure& failure() const { return failure_; }
   // Returns true if the last question has been unanswered for seconds.
@@ -53,6 +48,7 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
   void disconnect(Opening::Failure failure);
 
   Links& links_;
+  const std::string& report_;
   const std::string address_;
   std::optional<Opening> opening_;
   std::uint64_t next_opening_ms_ = 0;
@@ -63,8 +59,16 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
   std::string input_;
   std::size_t awaited_replies_ = 0;  // the last one is the view
   std::uint64_t asked_ms_ = 0;
+  std::uint64_t reported_ms_ = 0;
+  std::uint64_t interval_s_ = 1;
   std::optional<View> view_;
+  std::uint64_t view_ms_ = 0;
   Opening::Failure failure_;
 };
+
+using NodeQueries = std::map<std::string, NodeQuery>;  // by address
+
+// Returns the addresses in a list of a View.
+[[nodiscard]] std::set<std::string> addresses_in(std::string_view list);
 
 }  // namespace redraft::proxy

@@ -62,6 +62,7 @@ std::uint64_t bytes_moved_by_large_transfers(Sessions& sessions) {
 // A client is not to blame for its small share of a busy network. A slow client that holds up all other large transfers
 // leaves the network idle.
 bool makes_progress(const Session& session, bool network_is_busy) {
+  if (session.is_queued_at_proxy) return true;
   if (network_is_busy) return newly_moved_bytes(session) != 0 || session.waits_for_link;
   return newly_moved_bytes(session) > std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
 }

@@ -21,7 +21,7 @@ void ClientPause::unpause() {
   mode_ = local::PauseMode::kNone;
   until_ms_ = 0;
   group_.pause_writes(false);
-  for (const SessionId id : std::exchange(held_, {})) ready_.resume(*sessions_.find(id), Hold::kPaused);
+  for (const SessionId id : std::exchange(held_, {})) ready_.resume(*sessions_.find(id), Hold::kClientPause);
 }
 
 void ClientPause::end_if_due() {

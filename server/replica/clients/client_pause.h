@@ -9,7 +9,7 @@
 
 namespace redraft::replica {
 
-// Implements CLIENT PAUSE. A pause holds the clients of this node (Hold::kPaused), but never traffic between nodes
+// Implements CLIENT PAUSE. A pause holds the clients of this node (Hold::kClientPause), but never traffic between nodes
 // (redis-semantics, "Node-local behaviour").
 class ClientPause {
  public:
@@ -25,8 +25,9 @@ class ClientPause {
   // Holds the session and returns true if the pause applies to the command that the session has just parsed.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command) {
     if (mode_ == local::PauseMode::kNone || !applies_to(session, command)) return false;
-    session.hold(Hold::kPaused);
-    held_.insert(session.id());
+    // The earlier requests are answered first, so that only this one is dropped if the client disconnects.
+    session.hold(session.pending.empty() ? Hold::kClientPause : Hold::kOrder);
+    if (session.pending.empty()) held_.insert(session.id());
     return true;
   }
   // Removes the session from the paused sessions. Must be called before the session is destroyed.

@@ -21,10 +21,10 @@ void Closer::dismiss(Session& session) {
 }
 
 // When a node closes a proxied connection, the proxy assumes a shutdown and moves the client to the next leader. The
-// kDismissed error tells the proxy that the close is deliberate, so that it disconnects the client instead.
+// -CLOSED error tells the proxy that the close is deliberate, so that it disconnects the client instead.
 void Closer::close_now(Session& session) {
   if (session.proxy.active && !shutting_down_ && !session.is_proxied_replica()) {
-    session.write_own_error(session.writer(), kDismissed);
+    session.write_own_error(session.writer(), protocol::text_of(protocol::Refusal::kClosed));
   }
   host_.close_client(session);
 }

@@ -39,7 +39,7 @@ const commands::Command* CommandNames::find_renamed(Arguments& arguments,
   const auto found = renamed_.find(commands::lowercase(arguments.front()));
   // The proxy port sends its own requests under their real names, and keeps its clients from sending those names.
   const bool is_of_proxy = arguments.size() > 2 && (commands::equals_ignoring_case(arguments[1], "proxied") ||
-                                                    arguments[2].find(kProxyIdTag) != std::string_view::npos);
+                                                    protocol::has_proxy_id(arguments[2]));
   if (found == renamed_.end() || (is_of_proxy && found->first == "client")) return commands::find_command(arguments);
   if (found->second.empty() || (is_of_proxy && found->second == "client")) return nullptr;
   storage.assign(arguments.begin(), arguments.end());

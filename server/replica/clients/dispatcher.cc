@@ -237,8 +237,8 @@ inline bool Dispatcher::pass_to_handler(Session& session, const Command& command
 
 bool Dispatcher::dispatch_client_once(Session& session, const Command& command, Arguments arguments) {
   // An id of the proxy's own form is checked and stored differently.
-  const bool is_reserved = (!session.proxy.active || session.on_standalone_link()) &&
-                           arguments[2].find(kProxyIdTag) != std::string_view::npos;
+  const bool is_reserved =
+      (!session.proxy.active || session.on_standalone_link()) && protocol::has_proxy_id(arguments[2]);
   if (!IdempotencyTable::read(arguments[2]) || is_reserved) {
     return refusals_.refuse(session, &command,
                             "ERR Invalid CLIENT ONCE id: expected <unix time in milliseconds>-<unique suffix>");

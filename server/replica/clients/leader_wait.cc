@@ -19,9 +19,13 @@ bool LeaderWait::hold(Session& session) {
     session.arrivals.refused(session.input.size(), session.parser.consumed(), now_.monotonic_us);
     return false;
   }
+  hold_until(session, until_us);
+  return true;
+}
+
+void LeaderWait::hold_until(Session& session, std::uint64_t until_us) {
   session.hold(Hold::kNoLeader);
   parked_.emplace(until_us, session.id());
-  return true;
 }
 
 void LeaderWait::release(bool leader_is_known) {

@@ -24,6 +24,8 @@ class LeaderWait {
   }
   // Holds the session and returns true, unless its next request has already waited leaderless-wait for a leader.
   [[nodiscard]] bool hold(Session& session);
+  // Holds the session until a leader is known, or until that monotonic time.
+  void hold_until(Session& session, std::uint64_t until_us);
   // Resumes all sessions if a leader is known, and otherwise those that have waited long enough. Call it in each event
   // loop iteration.
   void release(bool leader_is_known);

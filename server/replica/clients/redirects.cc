@@ -1,5 +1,6 @@
 #include "server/replica/clients/redirects.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -18,6 +19,7 @@ using commands::Command;
 Redirects::Redirects(const ClientServices& services, const ShardNetwork& shard_network, ConfigSync& config_sync,
                      LeaderWait& leader_wait, std::function<std::string()> no_leader_reason)
     : settings_(services.settings),
+      now_(services.now),
       group_(services.group),
       peers_(services.peers),
       output_(services.output),
@@ -50,8 +52,19 @@ bool Redirects::redirect_or_hold(Session& session, const Command& command, Argum
   return true;
 }
 
+bool Redirects::awaits_slot_map(Session& session, const Command& command) {
+  if (!command.has(commands::kDescribesSlots) && command.name != "cluster|nodes") return false;
+  const bool has_caught_up = (group_.leading() || group_.leader_known()) && group_.has_replayed_log();
+  const std::uint64_t wait_us = has_caught_up ? 0 : std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;
+  slot_map_due_us_ = std::min(slot_map_due_us_.value_or(UINT64_MAX), now_.monotonic_us + wait_us);
+  if (now_.monotonic_us >= *slot_map_due_us_ || session.address().own_process) return false;
+  leader_wait_.hold_until(session, *slot_map_due_us_);
+  return true;
+}
+
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
-  if (session.proxy.active && !session.address().on_link && commands::is_script_call(command)) reply.raw(kNodeSpeaks);
+  if (session.proxy.active && !session.address().on_link && commands::is_script_call(command))
+    reply.raw(protocol::kNodeSpeaks);
   std::vector<std::uint32_t> positions;
   if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
   if (!positions.empty()) {
@@ -98,24 +111,24 @@ void Redirects::write_misrouted(Session& session, std::uint32_t slot, resp::Writ
   const ShardId owner = shards.slots.serves(slot) ? shards.self : shards.slots.at(slot).owner;
   if (owner == store::kNoShard) return reply.error("CLUSTERDOWN Hash slot not served");
   session.proxy.misrouted = true;
-  reply.raw(kNodeSpeaks);
-  reply.error(std::string(kMisrouted) + ' ' + std::to_string(slot) + ' ' + std::to_string(owner));
+  reply.raw(protocol::kNodeSpeaks);
+  reply.error(protocol::Misrouted{slot, owner}.error());
 }
 
 void Redirects::write_after_misrouted(resp::Writer& reply) {
-  reply.raw(kNodeSpeaks);
-  reply.error(kMisrouted);
+  reply.raw(protocol::kNodeSpeaks);
+  reply.error(protocol::text_of(protocol::Refusal::kMisrouted));
 }
 
 void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::Writer& reply) {
   if (group_.removed()) {
-    return session.write_own_error(reply,
-                                   "CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
+    return session.write_not_leader(reply,
+                                    "CLUSTERDOWN This node was removed from the cluster and no longer serves requests");
   }
   session.proxy.redirected = session.proxy.active;
-  if (group_.halted() && !group_.leader_known()) return session.write_own_error(reply, cluster_down());
+  if (group_.halted() && !group_.leader_known()) return session.write_not_leader(reply, cluster_down());
   if (config_sync_.withholds_data() && (group_.leader_known() || group_.leading())) {
-    return session.write_own_error(
+    return session.write_not_leader(
         reply,
         "CLUSTERDOWN This node serves no data until the cluster has applied the ACL users from its configuration");
   }
@@ -130,7 +143,7 @@ void Redirects::redirect_to_leader(Session& session, std::uint32_t slot, resp::W
   }
   const std::optional<MemberAddress> leader = group_.leader_address();
   if (!leader) {
-    session.write_own_error(reply, cluster_down());
+    session.write_not_leader(reply, cluster_down());
     return;
   }
   const std::uint16_t tls_port = peers_.tls_port_of(group_.raft()->leader().value);
@@ -152,7 +165,7 @@ void Redirects::write_moved(const Session& session, std::uint32_t slot, const Sh
     host = to.hostname.empty() ? "?" : to.hostname;
   }
   const std::uint16_t port = session.address().tls && to.tls_port != 0 ? to.tls_port : to.port;
-  session.write_own_error(reply, "MOVED " + std::to_string(slot) + " " + host + ":" + std::to_string(port));
+  session.write_own_error(reply, protocol::Moved{slot, host + ":" + std::to_string(port)}.error());
 }
 
 // A command with a CLIENT ONCE id gets -INDOUBT instead of a redirect. Client libraries resend only the redirected
@@ -164,7 +177,7 @@ void Redirects::redirect(Session& session, const Pending& pending, Arguments arg
 
 std::string Redirects::cluster_down() const {
   const std::string why = no_leader_reason_();
-  return std::string("CLUSTERDOWN The cluster ") + (why.empty() ? "is down" : why);
+  return "CLUSTERDOWN " + (why.empty() ? std::string(protocol::kNoLeaderKnown) : "The cluster " + why);
 }
 
 }  // namespace redraft::replica

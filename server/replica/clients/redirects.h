@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -35,6 +36,9 @@ class Redirects {
   // Handles a request that this node cannot serve. Returns true if the request was answered with a redirect, and false
   // if it stays in the input buffer until there is a leader or leaderless-wait has passed.
   bool redirect_or_hold(Session& session, const commands::Command& command, Arguments arguments);
+  // Holds the session and returns true if the command shows the slots, and this node has just started and has yet to
+  // learn their owners. Some cluster clients never recover from an incomplete map.
+  [[nodiscard]] bool awaits_slot_map(Session& session, const commands::Command& command);
   // Writes the redirect. Use it only for a command that definitely did not run and never will, because clients resend a
   // redirected command.
   void redirect(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
@@ -55,6 +59,7 @@ class Redirects {
   void write_moved(const Session& session, std::uint32_t slot, const ShardNetwork::Endpoint& to, resp::Writer& reply);
 
   const Settings& settings_;
+  const Time& now_;
   Group& group_;
   Peers& peers_;
   ClientOutput& output_;
@@ -63,6 +68,7 @@ class Redirects {
   LeaderWait& leader_wait_;
 
   const std::function<std::string()> no_leader_reason_;
+  std::optional<std::uint64_t> slot_map_due_us_;  // leaderless-wait after the first request for the map
 };
 
 }  // namespace redraft::replica

@@ -35,7 +35,7 @@ bool asks_whether_loading(const commands::Command& command, RequestChecks::Argum
 
 bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
   return !session.on_standalone_link() && session.proxy.link != nullptr && !session.transaction.open &&
-         client_once.size() == 3 && client_once[2].find(kProxyIdTag) != std::string_view::npos &&
+         client_once.size() == 3 && protocol::has_proxy_id(client_once[2]) &&
          store::IdempotencyTable::read(client_once[2]);
 }
 
@@ -108,7 +108,11 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
   if (config_sync_.withholds_data() && command->where == commands::Where::kLeader && !own) {
     return redirects_.redirect_or_hold(session, *command, arguments);
   }
-  if (pause_.hold(session, *command)) return false;
+  if (command->container != CommandId::kNone && redirects_.awaits_slot_map(session, *command)) return false;
+  if (pause_.hold(session, *command)) {
+    if (session.held(Hold::kClientPause)) proxied_.report_paused(session);
+    return false;
+  }
   if (session.proxy.active && proxied_.hold(session, *command, arguments)) return false;
   return std::nullopt;
 }

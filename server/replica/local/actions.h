@@ -122,6 +122,8 @@ class Actions {
     reply.error("ERR syntax error");
   }
   virtual void redirect_tracking_to(std::uint64_t /*client_id*/) {}
+  // Returns the values of INFO proxies.
+  [[nodiscard]] virtual std::vector<std::string> standalone_proxies() { return {}; }
 
   // What clients of this node are told unasked.
   [[nodiscard]] virtual PubSub& pubsub() = 0;

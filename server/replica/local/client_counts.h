@@ -34,7 +34,9 @@ struct ClientCounts {
   // home shard counts its subscriptions. An id from before there were shards is the home shard's.
   void note_proxied(const Session& session, std::uint32_t shard, bool is_home) {
     const std::uint64_t id = session.client_id();
-    const bool is_own = id < 2 * kProxiedIdBase ? is_home : id % kShardedIdStride == shard % kShardedIdStride;
+    const bool is_own = id < 2 * protocol::kProxiedIdBase
+                            ? is_home
+                            : id % protocol::kShardedIdStride == shard % protocol::kShardedIdStride;
     elsewhere.connected += is_own ? 0U : 1U;
     elsewhere.tracking += !is_own && session.tracking != nullptr ? 1U : 0U;
     elsewhere.subscribed += !is_home && session.subscribed() ? 1U : 0U;
@@ -44,7 +46,8 @@ struct ClientCounts {
     memory += session.memory();
     if (!session.is_client()) return;
     ++connected;
-    blocked += session.held(Hold::kBlocked) || session.held(Hold::kPaused) ? 1U : 0U;
+    blocked +=
+        session.held(Hold::kBlocked) || session.held(Hold::kPaused) || session.held(Hold::kClientPause) ? 1U : 0U;
     timed += session.blocking.until_us != 0 ? 1U : 0U;
     subscribed += session.subscribed() ? 1U : 0U;
     watching += session.watched.empty() ? 0U : 1U;

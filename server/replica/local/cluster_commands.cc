@@ -151,7 +151,8 @@ void cluster_slots(LocalContext& context) {
   ClusterLayout layout = layout_for(context, view);
   std::vector<std::pair<store::SlotSet::Range, const Shard*>> ranges;
   for (Shard& shard : layout.shards) {
-    if (shard.master == 0 || shard.members.empty()) continue;
+    // Without a known leader the first member stands in. It redirects the clients once there is one.
+    if (shard.members.empty()) continue;
     // A replica that cannot be reached is left out, so that clients do not send reads there.
     std::erase_if(shard.members, [first = shard.members.front().node](const ShardNode& member) {
       return member.node != first && !member.self && !member.link_up;

@@ -548,6 +548,7 @@ constexpr auto kSections = std::to_array<Section>({
     {"keysizes", false, &Info::keysizes, true},
     {"raft", true, &Info::raft},
     {"nodes", false, &Info::nodes},
+    {"proxies", false, &Info::proxies},
     {"search", false, &Info::search},
     {"shards", false, &Info::shards},
     {"stages", false, &Info::stages},
@@ -566,9 +567,7 @@ void info(LocalContext& context) {
   for (std::size_t a = 1; a < context.arguments.size(); ++a) {
     if (argument_is(context, a, "default")) add(false);
     if (argument_is(context, a, "all") || argument_is(context, a, "everything")) add(true);
-    for (std::size_t i = 0; i < kSections.size(); ++i) {
-      if (argument_is(context, a, kSections[i].name)) wanted[i] = true;
-    }
+    for (std::size_t i = 0; i < kSections.size(); ++i) wanted[i] |= argument_is(context, a, kSections[i].name);
   }
   Info info(context);
   for (std::size_t i = 0; i < kSections.size(); ++i) {

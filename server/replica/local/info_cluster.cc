@@ -197,6 +197,13 @@ void Info::stages() {
   }
 }
 
+void Info::proxies() {
+  section("Proxies");
+  std::size_t position = 0;
+  for (const std::string& line : context_.actions.standalone_proxies())
+    field("proxy" + std::to_string(position++), line);
+}
+
 void Info::tls() {
   section("TLS");
   const auto show = [this](const std::string& name, const CertificateView& certificate) {

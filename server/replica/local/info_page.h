@@ -40,6 +40,7 @@ class Info {
   void hotkeys();
   void raft();
   void nodes();
+  void proxies();
   void search();
   void shards();
   void stages();

@@ -1,3 +1,4 @@
+#include "server/proxy_protocol/requests.h"
 #include "server/replica/local/handlers.h"
 
 namespace redraft::replica::local {
@@ -7,10 +8,9 @@ namespace redraft::replica::local {
 // sends first on each connection. ProxyProofs has already checked who sent it.
 void client_proxied(LocalContext& context) {
   Session& session = context.session;
-  const bool remote = argument_is(context, 2, "remote");
-  const bool is_handshake = session.proxy.link == nullptr && (remote || argument_is(context, 2, "local"));
-  if (is_handshake && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
-  if (is_handshake && remote) {
+  const auto handshake = session.proxy.link == nullptr ? protocol::Handshake::parse(context.arguments) : std::nullopt;
+  if (handshake && !session.address().certified_users.empty()) context.actions.forget_connection_state(session);
+  if (handshake && !handshake->local) {
     session.mark_remote();
     if (context.actions.settings().values().protected_mode && session.authenticated && session.user == "default") {
       context.reply.error(

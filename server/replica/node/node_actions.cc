@@ -119,6 +119,10 @@ void NodeActions::serve_proxy(Session& session, std::span<const std::string_view
   node_.clients().proxied().serve(session, arguments, reply);
 }
 
+std::vector<std::string> NodeActions::standalone_proxies() {
+  return node_.clients().proxied().reports().lines();
+}
+
 void NodeActions::redirect_tracking_to(std::uint64_t client_id) {
   node_.clients().proxied().tracking_redirected(*find_session(client_id));
 }

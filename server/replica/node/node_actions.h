@@ -51,6 +51,7 @@ class NodeActions final : public local::Actions {
   void forget_connection_state(Session& session) override;
   void serve_proxy(Session& session, std::span<const std::string_view> arguments, resp::Writer& reply) override;
   void redirect_tracking_to(std::uint64_t client_id) override;
+  [[nodiscard]] std::vector<std::string> standalone_proxies() override;
   [[nodiscard]] PubSub& pubsub() override;
   [[nodiscard]] SwitchMaster& switch_master() override { return switch_master_; }
   [[nodiscard]] Tracking& tracking() override;

@@ -239,18 +239,21 @@ std::map<ShardId, store::SlotSet> ShardMap::slots_by_owner() const {
   if (!sharded()) return {{self(), all_slots}};
   std::map<ShardId, store::SlotSet> owned{{self(), state().slots.served()}};
   // Descriptions that are not logged yet matter on a node whose shard has no leader.
+  const bool may_be_outdated = !group_.leading() && !group_.leader_known();
   store::SlotSet claimed;
   for (const auto& [shard, description] : others_) {
     if (is_logged(description)) continue;
     for (const SlotRun& run : description.served) {
       for (std::uint32_t slot = run.range.first; slot <= run.range.last; ++slot) {
         const store::SlotTable::Slot& known = state().slots.at(slot);
-        if (known.served || run.epoch < known.epoch || known.owner == shard || claimed.contains(slot)) continue;
+        if (known.served && !(may_be_outdated && run.epoch > known.epoch)) continue;
+        if (run.epoch < known.epoch || known.owner == shard || claimed.contains(slot)) continue;
         claimed.add(slot);
         owned[shard].add(slot);
       }
     }
   }
+  owned[self()].remove(claimed);
   for (const SlotRun& run : slot_runs(state(), all_slots)) {
     if (find(run.owner) == nullptr) continue;
     store::SlotSet slots;

@@ -8,7 +8,7 @@
 #include "resp/number.h"
 #include "server/commands/short_reads.h"
 #include "server/commands/waiters.h"
-#include "server/replica/proxy_link.h"
+#include "server/proxy_protocol/refusals.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {
@@ -25,7 +25,7 @@ std::uint64_t logged_number(std::string_view word) {
 
 [[gnu::noinline]] void refuse_ended_session(resp::Writer& reply, Ran& ran) {
   ran.refused = true;
-  reply.raw(kNodeSpeaks);
+  reply.raw(protocol::kNodeSpeaks);
   reply.error("CLUSTERDOWN The session has ended");
 }
 

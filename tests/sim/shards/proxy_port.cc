@@ -100,9 +100,10 @@ proxy::Host::Settings ProxyPort::settings() const {
   return {.retries_writes = node_ == nullptr || *node_->settings().find("proxy-retry-writes") == "yes"};
 }
 
-std::unique_ptr<proxy::Host::Attempt> ProxyPort::connect(const std::string& address, Connected connected) {
+Result<std::unique_ptr<proxy::Host::Attempt>> ProxyPort::connect(const std::string& address, Connected connected) {
   const std::optional<std::size_t> position = node_at(address, nodes_.size());
-  return position ? sockets_.connect(*nodes_[*position], std::move(connected)) : nullptr;
+  if (!position) return Error{ErrorCode::kNotFound, "no such machine"};
+  return sockets_.connect(*nodes_[*position], std::move(connected));
 }
 
 bool ProxyPort::follow_process() {

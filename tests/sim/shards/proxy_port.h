@@ -39,14 +39,15 @@ class ProxyPort final : public ClientPort, private proxy::Host, private Node::Ow
   // proxy::Host
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return schedule_.now_us() / 1000 + 1; }
+  [[nodiscard]] std::uint64_t now_us() const override { return schedule_.now_us(); }
   [[nodiscard]] std::uint64_t wall_ms() const override { return kWallAtStart_ms + now_ms(); }
   [[nodiscard]] std::uint64_t random_number() override { return random_.next(); }
-  [[nodiscard]] std::uint64_t free_memory(bool) override { return ~std::uint64_t{0}; }
-  void warn(const std::string& line) override {
-    if (node_ != nullptr) node_->log(replica::LogLevel::kWarning, line);
+  [[nodiscard]] std::uint64_t free_memory() override { return ~std::uint64_t{0}; }
+  void log(proxy::LogLevel level, const std::string& line) override {
+    if (node_ != nullptr && level == proxy::LogLevel::kWarning) node_->log(replica::LogLevel::kWarning, line);
   }
   [[nodiscard]] std::unique_ptr<multiplex::Socket> connect_to_own_node() override { return sockets_.open(*node_); }
-  [[nodiscard]] std::unique_ptr<Attempt> connect(const std::string& address, Connected connected) override;
+  [[nodiscard]] Result<std::unique_ptr<Attempt>> connect(const std::string& address, Connected connected) override;
 
   // Ends what belongs to an earlier process of the node. Returns whether the node is up.
   bool follow_process();

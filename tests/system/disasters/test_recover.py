@@ -5,7 +5,6 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ADMIN, SERVER, Process, free_ports, wait_for
-from resp import Connection
 from shards.routing import Movable, new_id, pipeline
 from shards.sharded import NO_SLOTS, ask, call
 from shards.test_backup import LONG, WithTools, address
@@ -24,11 +23,6 @@ def voters(node):
 
 def wait_until_applied(nodes):
     wait_for(lambda: len({info(node)["raft_applied_index"] for node in nodes}) == 1, "equal logs")
-
-
-def get_through_proxy(node, key):
-    with Connection(node.proxy_port, timeout=30) as client:
-        return client.call("GET", key).raw
 
 
 class WithoutShards(WithTools):
@@ -159,8 +153,6 @@ class WithShards(WithTools):
         original.start()
         wait_for_state(original, "reattaching")
         self.assertRegex(call(original, "GET", key), "^-CLUSTERDOWN .* being reattached")
-        # Just after a restart, the proxy port may still route the key to its former owner, which is stopped here.
-        wait_for(lambda: b"key has no leader" not in get_through_proxy(original, key), "current routes", 60)
         assert_proxy_names_fence(self, original, key)
         self.home.start()
         wait_for_state(original, "member")

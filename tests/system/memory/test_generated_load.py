@@ -1,6 +1,7 @@
 """Seeded loads with the largest requests and replies on full machines, through failovers and snapshots.
 
 REDRAFT_SEED selects the first seed, REDRAFT_SEEDS their number, and REDRAFT_MACHINE_MB the size of the machines.
+The machine of the proxy has half of that.
 """
 
 import contextlib
@@ -117,8 +118,11 @@ class GeneratedLoad(unittest.TestCase):
         """The seeds share a cluster, so that they also meet the fragmentation that earlier ones have left."""
         options = ("--maxmemory", maxmemory, "--election-timeout", "2000")
         with Sharded(shards, 3, options, environments=[machine(MACHINE_MB)] * shards) as cluster, \
-                StandaloneProxy(cluster.nodes) as proxy, contextlib.ExitStack() as checks:
-            checks.callback(assert_alive, cluster.nodes)
+                contextlib.ExitStack() as stack:
+            proxy = StandaloneProxy(cluster.nodes)
+            proxy.environment = machine(MACHINE_MB // 2)
+            stack.enter_context(proxy)
+            stack.callback(assert_alive, [*cluster.nodes, proxy])
             self.keys = []
             for seed in range(FIRST_SEED, FIRST_SEED + SEEDS):
                 self.run_seed(cluster, proxy, seed, random.Random(f"{seed} {shards} {maxmemory}"))
@@ -151,12 +155,12 @@ class GeneratedLoad(unittest.TestCase):
             for group in cluster.groups:
                 wait_for(lambda: assert_alive(group) or have_equal_data(group), "equal data", TIMEOUT, 0.2)
             self.assertIn(1000 - client.ask("LLEN", "tickets"), range(popped, popped + doubtful + 1), f"seed {seed}")
-        for node in cluster.nodes:
-            self.assertNotRegex(node.log.read_text(errors="replace"), "Evicting client|this node lacks memory")
+        for process in (*cluster.nodes, proxy):
+            self.assertNotRegex(process.log.read_text(errors="replace"), "Evicting client|lacks memory")
         if "REDRAFT_SEEDS" in os.environ:
             limit = int(raft_info(cluster.nodes[0])["raft_data_memory_max"]) // MB
             print(f"seed {seed}, {clients} clients, limit {limit} MB, peaks in MB:",
-                  *(peak(node) // MB for node in cluster.nodes), file=sys.stderr)
+                  *(peak(node) // MB for node in (*cluster.nodes, proxy)), file=sys.stderr)
 
     def test_one_shard(self):
         self.check(1, 0)

@@ -2,8 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <optional>
-#include <utility>
 #include <vector>
 
 namespace redraft::replica {
@@ -16,13 +16,14 @@ std::string address_for(const Session& session, const ShardNetwork::Endpoint& no
 }  // namespace
 
 void ClusterView::describe(const Session& session, resp::Writer& reply) const {
-  reply.array(6);
-  reply.bulk(name_leader(session));
-  reply.bulk(describe_shards(session));
-  reply.bulk(proofs_.list_identities());
-  reply.integer(settings_.values().election_timeout_ms);
-  reply.integer(is_home() ? 1 : 0);
-  reply.bulk(list_home_nodes(session));
+  protocol::View{.leader = name_leader(session),
+                 .routes = describe_shards(session),
+                 .identities = proofs_.list_identities(),
+                 .election_timeout_ms = settings_.values().election_timeout_ms,
+                 .is_home = is_home(),
+                 .home_nodes = list_home_nodes(session),
+                 .live_members = list_live_members(session)}
+      .write(reply);
 }
 
 std::string ClusterView::address_of(const Session& session, const raft::Member& member) const {
@@ -37,35 +38,35 @@ std::string ClusterView::leader_address(const Session& session) const {
 }
 
 // A standalone proxy takes the slots from a node that names the leader, and a node that replays its log has old ones.
-std::string ClusterView::name_leader(const Session& session) const {
+std::optional<protocol::View::Leader> ClusterView::name_leader(const Session& session) const {
   if (!group_.leading() && !group_.leader_known()) return {};
   if (session.proxy.watches && !group_.leading() && group_.state().replaying()) return {};
-  return fmt::format("{} {} {}", group_.raft()->term().value, group_.leading() ? 1 : 0, leader_address(session));
+  return protocol::View::Leader{group_.raft()->term().value, group_.leading(), leader_address(session)};
 }
 
-std::string ClusterView::describe_shards(const Session& session) const {
+std::optional<protocol::Routes> ClusterView::describe_shards(const Session& session) const {
   const store::Store* const store = group_.state().store();
   if (store == nullptr || !store->shards().several) return {};
   const store::ShardState& state = store->shards();
-  const std::vector<ShardId> shards = shard_network_.shards();
   const bool lacks_sessions = !group_.state().has(Feature::kProxySessions) || proofs_.expects_old_proxies();
   const bool gives_ids = lacks_sessions && !session.proxy.watches && *settings_.find("proxy-retry-writes") == "yes";
-  std::string text =
-      fmt::format("{} {} {} {} {} {}", state.self, shard_network_.home(), *settings_.find("proxy-pipeline-order"),
-                  gives_ids ? "yes" : "no", settings_.values().timeout_s, shards.size());
-  for (const ShardId shard : shards) {
+  protocol::Routes routes{.self = state.self,
+                          .home = shard_network_.home(),
+                          .orders_across_shards = *settings_.find("proxy-pipeline-order") == "all",
+                          .writes_get_ids = gives_ids,
+                          .idle_timeout_s = settings_.values().timeout_s};
+  for (const ShardId shard : shard_network_.shards()) {
     const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
-    text += fmt::format(" {} {} {}", shard, leader.term, address_for(session, leader));
+    routes.shards.push_back({shard, leader.term, address_for(session, leader)});
   }
-  const auto owner_of = [&](std::uint32_t slot) {
-    return state.slots.serves(slot) ? state.self : state.slots.at(slot).owner;
-  };
-  ShardId owner = owner_of(0);
-  for (std::uint32_t slot = 1; slot < store::kSlotCount; ++slot) {
-    if (const ShardId next = owner_of(slot); next != owner)
-      text += fmt::format(" {} {}", slot - 1, std::exchange(owner, next));
+  std::vector<ShardId> owners(store::kSlotCount, store::kNoShard);
+  for (const auto& [shard, slots] : shard_network_.slots_by_owner()) {
+    for (const auto [first, last] : slots.ranges()) std::fill(&owners[first], &owners[last] + 1, shard);
   }
-  return text + fmt::format(" {} {}", store::kSlotCount - 1, owner);
+  for (std::uint32_t slot = 0; slot < store::kSlotCount; ++slot) {
+    if (slot + 1 == store::kSlotCount || owners[slot + 1] != owners[slot]) routes.slots.push_back({slot, owners[slot]});
+  }
+  return routes;
 }
 
 // A group without other shards counts as the home shard, unless it has yet to join a cluster or has left one.
@@ -87,6 +88,15 @@ std::string ClusterView::list_home_nodes(const Session& session) const {
   }
   std::string text;
   for (const auto& member : group_.raft()->configuration().members()) text += address_of(session, member) + ' ';
+  return text;
+}
+
+std::string ClusterView::list_live_members(const Session& session) const {
+  if (group_.raft() == nullptr || group_.removed() || !session.proxy.watches) return {};
+  std::string text;
+  for (const auto& member : group_.raft()->configuration().members()) {
+    if (member.id.value == self_.node || peers_.view(member.id.value).up) text += address_of(session, member) + ' ';
+  }
   return text;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "resp/writer.h"
@@ -15,6 +16,7 @@ class ClusterView {
  public:
   ClusterView(const ClientServices& services, const ShardNetwork& shard_network, const ProxyProofs& proofs)
       : settings_(services.settings),
+        self_(services.self),
         group_(services.group),
         peers_(services.peers),
         shard_network_(shard_network),
@@ -26,13 +28,15 @@ class ClusterView {
   [[nodiscard]] std::string leader_address(const Session& session) const;
 
  private:
-  [[nodiscard]] std::string name_leader(const Session& session) const;
-  [[nodiscard]] std::string describe_shards(const Session& session) const;
+  [[nodiscard]] std::optional<protocol::View::Leader> name_leader(const Session& session) const;
+  [[nodiscard]] std::optional<protocol::Routes> describe_shards(const Session& session) const;
   [[nodiscard]] bool is_home() const;
   [[nodiscard]] std::string list_home_nodes(const Session& session) const;
+  [[nodiscard]] std::string list_live_members(const Session& session) const;
   [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
 
   const Settings& settings_;
+  const Self& self_;
   Group& group_;
   Peers& peers_;
   const ShardNetwork& shard_network_;

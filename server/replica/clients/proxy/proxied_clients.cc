@@ -11,6 +11,7 @@
 #include "resp/number.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/proxy_protocol/notes.h"
 #include "server/replica/clients/script_input_source.h"
 
 namespace redraft::replica {
@@ -62,7 +63,8 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
       events_(events),
       closer_(closer),
       ready_(ready),
-      proofs_(services, shard_network),
+      reports_(services.now),
+      proofs_(services, shard_network, reports_),
       view_(services, shard_network, proofs_) {}
 
 // ---- CLIENT PROXIED
@@ -70,78 +72,72 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
   if (!session.proxy.active && (session.proxy.watches || session.address().peer == kProxySocketAddress))
     return serve_watcher(session, arguments, reply);
-  if (!session.proxy.active || arguments[2] == "REFUSED") return reply.error(kOnlyForProxies);
-  const bool shares = arguments[2] == "SHARED" && arguments.size() == 3 && !session.on_standalone_link();
-  if (shares || (arguments[2] == "ADDRESS" && arguments.size() == 5)) return introduce(session, arguments, reply);
-  std::vector<std::uint64_t> numbers;
-  for (const std::string_view text : ProxyProofs::without_proof(arguments).subspan(3)) {
-    const std::optional<std::uint64_t> number = resp::parse_uint64(text);
-    if (!number) return reply.error("ERR value is not an integer or out of range");
-    numbers.push_back(*number);
+  if (!session.proxy.active || protocol::parse<protocol::Forged>(arguments)) return reply.error(kOnlyForProxies);
+  const auto address = protocol::parse<protocol::SetAddress>(arguments);
+  if (address || (protocol::parse<protocol::ShareConnection>(arguments) && !session.on_standalone_link())) {
+    return introduce(session, address, reply);
   }
-  const auto is = [&](std::string_view form, std::size_t count) {
-    return commands::equals_ignoring_case(arguments[2], form) && numbers.size() == count;
-  };
   if (session.proxy.link == nullptr) {
-    if (is("local", 0) || is("remote", 0)) return accept_basic_handshake(session, reply);
-    const bool is_handshake =
-        numbers.size() >= 3 && numbers.size() <= 5 && (is("local", numbers.size()) || is("remote", numbers.size()));
-    if (is_handshake && group_.leading()) return handshake(session, numbers, reply);
-  } else if (is("resume", 0)) {
+    const protocol::Handshake handshake = protocol::Handshake::parse(arguments).value_or(protocol::Handshake{});
+    if (handshake.as<protocol::AttachBasic>() != nullptr) return accept_basic_handshake(session, reply);
+    const auto* const client = handshake.as<protocol::AttachClient>();
+    if (client != nullptr && group_.leading()) return attach(session, *client, reply);
+  } else if (protocol::parse<protocol::Resume>(arguments)) {
     session.proxy.misrouted = false;
     return reply.ok();
-  } else if (is("resends", numbers.size()) && numbers.size() % 2 == 0) {  // the time and the hash of each id
+  } else if (const auto resends = protocol::parse<protocol::AnnounceResends>(arguments)) {
     std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
     ids.clear();
-    for (std::size_t i = 0; i < numbers.size(); i += 2) ids.push_back({numbers[i], numbers[i + 1]});
+    for (const auto& [made_ms, hash] : resends->ids) ids.push_back({made_ms, hash});
     return reply.ok();
-  } else if (is("missed", 1) || is("missed", 2)) {
-    return missed_messages(session, numbers) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
-  } else if (is("watched", 2)) {
-    // Index 0 stands for watched keys that the proxy has lost. With 2, the next EXEC is aborted here, so that the abort
-    // is stored under its CLIENT ONCE id.
-    const bool changed = numbers[0] == 0 || watched_keys_changed(session, numbers[0], numbers[1]);
-    const bool aborts = numbers[0] == 0 || (changed && group_.state().store()->shards().several);
-    if (aborts) {
-      session.watched.push_back({.key = {}, .seen = {.db = commands::WatchedKey::kNeverKnown}});
-      session.unobserved_change = store::Change::kUnknown;
-    }
-    return reply.integer(aborts ? 2 : changed ? 1 : 0);
+  } else if (const auto missed = protocol::parse<protocol::CheckMissed>(arguments)) {
+    return missed_messages(session, *missed) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
+  } else if (const auto watched = protocol::parse<protocol::CheckWatched>(arguments)) {
+    return reply.integer(static_cast<std::int64_t>(check_watched(session, *watched)));
   }
   reply.error("ERR syntax error");
 }
 
-// Handles the handshake CLIENT PROXIED LOCAL or REMOTE. `numbers` holds the client's id, the milliseconds for which it
-// has been blocked, and its rank among the blocked clients; each is 0 if it does not apply. An optional fourth number
-// is 1 if the client uses TLS, and a fifth is the ticket for its id. The fifth number of the reply is 1 for a release
-// with ADDRESS, SHARED, FOR and sessions, 2 if it also has WATCHES, and 3 on a link. This node's signature follows if
-// the proxy has sent a proof, and the ticket if it is a standalone one.
-void ProxiedClients::handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply) {
-  const std::uint64_t term = group_.raft()->term().value;
-  ProxyLink link{.client_id = numbers[0], .handshake_us = now_.monotonic_us};
-  link.client_uses_tls = numbers.size() > 3 && numbers[3] == 1;
+// With kLeaderAborts the next EXEC is aborted here, so that the abort is stored under its CLIENT ONCE id.
+protocol::WatchCheck ProxiedClients::check_watched(Session& session, const protocol::CheckWatched& request) const {
+  if (request.index != 0) {
+    if (!watched_keys_changed(session, request.index, request.expiry_ms)) return protocol::WatchCheck::kUnchanged;
+    if (!group_.state().store()->shards().several) return protocol::WatchCheck::kChanged;
+  }
+  session.watched.push_back({.key = {}, .seen = {.db = commands::WatchedKey::kNeverKnown}});
+  session.unobserved_change = store::Change::kUnknown;
+  return protocol::WatchCheck::kLeaderAborts;
+}
+
+void ProxiedClients::attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply) {
+  ProxyLink link{.client_id = request.client_id, .handshake_us = now_.monotonic_us};
+  link.client_uses_tls = request.uses_tls.value_or(false);
   const auto ticket = [&] { return proofs_.ticket_for(session, "client " + std::to_string(link.client_id)); };
   if (link.client_id == 0 || planted::is(planted::Bug::kRequestAfterSessionEnd)) {
     link.client_id = new_client_id();
-  } else if (link.client_id < kProxiedIdBase || sessions_.find_client(link.client_id) != nullptr ||
-             (numbers.size() > 4 ? numbers[4] : 0) != ticket()) {
-    return reply.error("ERR The client id is not available");
+  } else if (!protocol::is_proxied_id(link.client_id) || sessions_.find_client(link.client_id) != nullptr ||
+             request.ticket.value_or(0) != ticket()) {
+    return reply.error(text_of(protocol::Refusal::kIdTaken));
   } else {
     link.inherited_index = group_.raft()->last_index().value;
-    if (numbers[1] != 0) link.wait_began_us = earlier_by(session.connected_ms * 1000 + 1000, numbers[1]);
-    link.wait_rank = numbers[2];
+    if (request.waited_ms != 0) link.wait_began_us = earlier_by(session.connected_ms * 1000 + 1000, request.waited_ms);
+    link.wait_rank = request.rank;
     expected_pops_ = std::max(expected_pops_, link.wait_rank >> kRankBits);
     last_return_us_ = now_.monotonic_us;
   }
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  std::string text = fmt::format("{} {} {} {} {}", term, link.client_id, session.authenticated ? 1 : 0, wall_ms,
-                                 session.address().on_link ? 3 : 2);
-  if (const auto signature = std::move(session.proxy.proof)) text += ' ' + *signature;
-  if (session.on_standalone_link()) text += ' ' + std::to_string(ticket());
-  reply.simple(text);
-  if (transferring_) note(session, {"transfer"});
+  protocol::Attached attached{.term = group_.raft()->term().value,
+                              .client_id = link.client_id,
+                              .authenticated = session.authenticated,
+                              .wall_ms = static_cast<std::uint64_t>(wall_ms),
+                              .version = session.address().on_link ? protocol::Attached::kMarksOnlyRedirects
+                                                                   : protocol::Attached::kWithWatches};
+  if (const auto signature = std::move(session.proxy.proof)) attached.credential = *signature;
+  if (session.on_standalone_link()) attached.credential = std::to_string(ticket());
+  reply.simple(protocol::to_line(attached));
+  if (transferring_) note(session, protocol::note::Transfer{});
 }
 
 // Handles a handshake without numbers, which asks for no notes.
@@ -153,67 +149,73 @@ void ProxiedClients::accept_basic_handshake(Session& session, resp::Writer& repl
 
 // Handles CLIENT PROXIED ADDRESS peer local, and CLIENT PROXIED SHARED. Only the request right after a proven handshake
 // counts, because a proxy forwards its client's requests after that one.
-void ProxiedClients::introduce(Session& session, Arguments arguments, resp::Writer& reply) {
+void ProxiedClients::introduce(Session& session, const std::optional<protocol::SetAddress>& address,
+                               resp::Writer& reply) {
   if (session.proxy.proven_request == 0 || session.command_number != session.proxy.proven_request + 1) {
     return reply.error(kOnlyForProxies);
   }
-  if (arguments.size() == 3) {
+  if (!address) {
     session.proxy.readers = std::make_unique<SharedReaders>();
   } else if (session.on_standalone_link()) {  // the host stays that of the proxy, which may not name another
     const ClientAddress link = session.address();
-    const std::uint64_t port = resp::parse_uint64(arguments[3].substr(arguments[3].rfind(':') + 1)).value_or(0);
+    const std::uint64_t port = resp::parse_uint64(address->peer.substr(address->peer.rfind(':') + 1)).value_or(0);
     session.set_client_address(link.peer.substr(0, link.peer.rfind(':') + 1) + std::to_string(port), link.local);
   } else {
-    session.set_client_address(arguments[3], arguments[4]);
+    session.set_client_address(address->peer, address->local);
   }
   reply.ok();
 }
 
 // Handles the forms with which a proxy follows the cluster. Only the proxy port of this process may report a mismatch.
 void ProxiedClients::serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply) {
-  if (arguments[2] == "VIEW") return view_.describe(session, reply);
-  if (arguments[2] != "MISMATCH" || arguments.size() != 6 || session.proxy.watches)
-    return reply.error("ERR syntax error");
-  proofs_.note_mismatch(arguments[3], arguments[4], arguments[5]);
+  if (const auto question = protocol::parse<protocol::AskView>(arguments)) {
+    reports_.update(session, question->report);
+    return view_.describe(session, reply);
+  }
+  const auto mismatch = protocol::parse<protocol::ReportMismatch>(arguments);
+  if (!mismatch || session.proxy.watches) return reply.error("ERR syntax error");
+  proofs_.note_mismatch(mismatch->expected_identity, mismatch->address, mismatch->reason);
   reply.ok();
 }
 
 bool ProxiedClients::note_readers(Session& session, Arguments arguments) {
-  if (session.proxy.readers == nullptr || arguments.size() != 4 || arguments[2] != "FOR") return false;
+  const auto readers = protocol::parse<protocol::NameReaders>(arguments);
+  if (session.proxy.readers == nullptr || !readers) return false;
   std::deque<SharedReaders::Run>& runs = session.proxy.readers->runs;
   const std::uint64_t oldest = session.pending.empty() ? session.command_number : session.pending.front().number;
   const auto is_answered = [oldest](const SharedReaders::Run& run) {
     return run.first_request + run.client_ids.size() / SharedReaders::kIdSize <= oldest;
   };
   while (!runs.empty() && is_answered(runs.front())) runs.pop_front();
-  runs.push_back({session.command_number + 1, std::string(arguments[3])});
+  runs.push_back({session.command_number + 1, std::string(readers->client_ids)});
   return true;
 }
 
 std::uint64_t ProxiedClients::new_client_id() {
   const store::Store* const store = group_.state().store();
   const bool sharded = store != nullptr && store->shards().several;
-  const std::uint64_t stride = sharded ? kShardedIdStride : 1;
-  const std::uint64_t base = sharded ? 2 * kProxiedIdBase + store->shards().self % stride : kProxiedIdBase;
+  const std::uint64_t stride = sharded ? protocol::kShardedIdStride : 1;
+  const std::uint64_t base =
+      sharded ? 2 * protocol::kProxiedIdBase + store->shards().self % stride : protocol::kProxiedIdBase;
   next_client_id_ = std::max(next_client_id_, base + (group_.raft()->term().value << 32));
   while (sessions_.find_client(next_client_id_) != nullptr) next_client_id_ += stride;
   return std::exchange(next_client_id_, next_client_id_ + stride);
 }
 
-// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. The first
-// number says for how many milliseconds it was disconnected before its handshake. Any message since the start of this
-// term also counts as missed, because it may have reached the previous leader after the subscriber had left. The second
-// number says how many bytes it got on its last stream. If this node wrote no more, only later messages count.
-bool ProxiedClients::missed_messages(const Session& session, std::span<const std::uint64_t> numbers) {
+// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. Any message
+// since the start of this term counts as missed, because it may have reached the previous leader after the subscriber
+// had left. If this node wrote no more on the last stream than the proxy has received, only later messages count.
+bool ProxiedClients::missed_messages(const Session& session, const protocol::CheckMissed& request) {
   if (!session.subscribed()) return false;
-  std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, numbers[0]), term_began_us_);
+  std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, request.gap_ms), term_began_us_);
   const auto lost = lost_subscribers_.extract(session.client_id());
-  if (lost && numbers.size() == 2 && numbers[1] == lost.mapped().bytes_out) since_us = lost.mapped().time_us;
+  if (lost && request.bytes_received == lost.mapped().bytes_out) since_us = lost.mapped().time_us;
   return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
                                              store::Steps(group_.state().breather()));
 }
 
 void ProxiedClients::closed(const Session& session) {
+  if (session.proxy.watches) reports_.closed(session);
   const bool has_lost_link = session.address().on_link && !session.half_closed && !session.closing;
   if (!has_lost_link || session.proxy.link == nullptr || !session.subscribed() || !group_.leading()) return;
   lost_subscribers_[session.client_id()] = {now_.monotonic_us, session.bytes_out + session.unsent()};
@@ -237,14 +239,17 @@ bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t 
 
 // ---- Notes: push messages that tell a proxy about the state of its connection
 
-void ProxiedClients::note(Session& session, std::initializer_list<std::string_view> words) {
-  if (!accepts_notes(session)) return;
-  std::string bytes;
-  resp::Writer push(bytes, resp::Writer::Protocol::kResp3);
-  push.push(1 + words.size());
-  push.bulk(kProxyNote);
-  for (const std::string_view word : words) push.bulk(word);
-  pushes_.send(session, bytes);
+template <class Note>
+void ProxiedClients::note(Session& session, const Note& note) {
+  if (accepts_notes(session)) pushes_.send(session, protocol::encode_note(note));
+}
+
+void ProxiedClients::describe_watches(Session& session, std::string_view description) {
+  note(session, protocol::note::Watches{description});
+}
+
+void ProxiedClients::offer_session(Session& session) {
+  note(session, protocol::note::Renew{});
 }
 
 void ProxiedClients::pop_blocked(Session& session) {
@@ -254,19 +259,22 @@ void ProxiedClients::pop_blocked(Session& session) {
 
 // The proxy passes on a client's disconnect only when it knows that no later request will run.
 void ProxiedClients::report_blocked(Session& session) {
-  if (session.proxy.sharded || !session.input.empty()) note(session, {"blocked"});
+  if (session.proxy.sharded || !session.input.empty()) note(session, protocol::note::Blocked{});
+}
+
+void ProxiedClients::report_paused(Session& session) {
+  note(session, protocol::note::Paused{});
 }
 
 void ProxiedClients::pop_interrupted(Session& session, std::uint64_t count) {
   if (session.proxy.link == nullptr) return;
-  note(session,
-       {"rank", std::to_string(std::min(count, kPopCountMax) << kRankBits | session.proxy.link->blocked_rank)});
+  note(session, protocol::note::Rank{std::min(count, kPopCountMax) << kRankBits | session.proxy.link->blocked_rank});
 }
 
 // Tells the proxy how to resend a blocked XREAD to the next leader. `resolved` is the request with each "$" replaced by
 // the stream id that it stood for.
 void ProxiedClients::read_blocked(Session& session, Arguments resolved) {
-  if (session.proxy.link != nullptr) note(session, {"retry-as", resp::encode_request(resolved)});
+  if (session.proxy.link != nullptr) note(session, protocol::note::RetryAs{resp::encode_request(resolved)});
 }
 
 void ProxiedClients::key_watched(Session& session) {
@@ -275,32 +283,32 @@ void ProxiedClients::key_watched(Session& session) {
   // The note for the first watched key already gave the proxy the log index. Later keys need a note only if they have
   // an expiry time.
   if (seen.deadline_ms == 0 && session.watched.size() > 1) return;
-  note(session, {"watched", std::to_string(seen.index), std::to_string(seen.deadline_ms)});
+  note(session, protocol::note::Watched{seen.index, static_cast<std::uint64_t>(seen.deadline_ms)});
 }
 
 void ProxiedClients::watches_verified(Session& session) {
-  note(session, {"verified", std::to_string(group_.state().applied().value)});
+  note(session, protocol::note::Verified{group_.state().applied().value});
 }
 
 void ProxiedClients::tracking_redirected(Session& receiver) {
   if (receiver.proxy.link == nullptr || std::exchange(receiver.proxy.link->receives_invalidations, true)) return;
-  note(receiver, {"invalidations"});
+  note(receiver, protocol::note::Invalidations{});
 }
 
 // ---- The old leader
 
 void ProxiedClients::turn() {
   if (!lost_subscribers_.empty() && now_.monotonic_us >= forget_lost_us_) lost_subscribers_.clear();
-  if (!held_.empty() && (now_.monotonic_us >= release_us_ || !group_.leading())) release();
+  if (!held_.empty() && (now_.monotonic_us >= next_step_us() || !group_.leading())) release();
   const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   if (!std::exchange(transferring_, transferring) && transferring) {
-    for (const auto& [id, session] : sessions_.linked()) note(*session, {"transfer"});
+    for (const auto& [id, session] : sessions_.linked()) note(*session, protocol::note::Transfer{});
   }
   if (!must_name_successor_ || !(group_.leader_known() || group_.removed())) return;
   must_name_successor_ = false;
   moves_until_us_ = now_.monotonic_us + kMovesMax_us;
   for (const auto& [id, session] : sessions_.linked()) {
-    note(*session, {"moved", group_.removed() ? std::string() : view_.leader_address(*session)});
+    note(*session, protocol::note::Moved{group_.removed() ? std::string() : view_.leader_address(*session)});
   }
 }
 
@@ -328,6 +336,16 @@ bool ProxiedClients::awaits_subscribers() const {
   return may_hold() && now_.monotonic_us < std::max(term_began_us_ + kReturnMin_us, last_return_us_ + kReturnPause_us);
 }
 
+std::uint64_t ProxiedClients::returns_end_us() const {
+  const std::uint64_t pause_us = returned_pops_ < expected_pops_ ? kMissingPopPause_us : kReturnPause_us;
+  return std::min(last_return_us_ + pause_us, term_began_us_ + kReturnMax_us);
+}
+
+// Resuming takes several time slices, so an early release could hold the first pops again and let the later ones pass.
+std::uint64_t ProxiedClients::next_step_us() const {
+  return held_.empty() ? ~std::uint64_t{0} : std::max(release_us_, returns_end_us());
+}
+
 // Holds commands briefly after a leader change. Clients that were blocked on the previous leader must block again in
 // their old order, and before any other proxied client accesses the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
@@ -344,7 +362,7 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
   }
   if (!may_hold()) return false;
   const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
-  std::uint64_t until_us = last_return_us_ + (returned_pops_ < expected_pops_ ? kMissingPopPause_us : kReturnPause_us);
+  std::uint64_t until_us = returns_end_us();
   if (concerns_other_connections(command, arguments) || script_may_count_subscribers(group_, command, arguments)) {
     until_us = std::max(until_us, term_began_us_ + kReturnMin_us);
   } else if (rank == kUnranked) {

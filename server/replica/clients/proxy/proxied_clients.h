@@ -1,8 +1,8 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <map>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -31,6 +31,7 @@ class ProxiedClients {
                  const Events& events, Closer& closer, ReadyQueue& ready);
 
   [[nodiscard]] ProxyProofs& proofs() { return proofs_; }
+  [[nodiscard]] const ProxyReports& reports() const { return reports_; }
   // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
   // Handles CLIENT PROXIED FOR, which has no reply and does not wait for earlier requests. Returns false for any other
@@ -50,30 +51,34 @@ class ProxiedClients {
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
   void key_watched(Session& session);  // for a proxy of release 0.4.0, and for a next leader of that release
-  void describe_watches(Session& session, std::string_view description) { note(session, {"watches", description}); }
+  void describe_watches(Session& session, std::string_view description);
   void watches_verified(Session& session);
   void tracking_redirected(Session& receiver);
   void pop_blocked(Session& session);
   void report_blocked(Session& session);
-  void offer_session(Session& session) { note(session, {"renew"}); }
+  void report_paused(Session& session);
+  void offer_session(Session& session);
 
   void closed(const Session& session);
   void term_began();
   void turn();
-  [[nodiscard]] std::uint64_t next_step_us() const { return held_.empty() ? ~std::uint64_t{0} : release_us_; }
+  [[nodiscard]] std::uint64_t next_step_us() const;
   // Returns true while proxies still have connections to move away from this node, for a short time after a leadership
   // transfer.
   [[nodiscard]] bool awaits_moves() const;
 
  private:
-  void handshake(Session& session, std::span<const std::uint64_t> numbers, resp::Writer& reply);
+  void attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply);
   void accept_basic_handshake(Session& session, resp::Writer& reply) const;
-  static void introduce(Session& session, Arguments arguments, resp::Writer& reply);
+  static void introduce(Session& session, const std::optional<protocol::SetAddress>& address, resp::Writer& reply);
   void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
   [[nodiscard]] std::uint64_t new_client_id();
-  [[nodiscard]] bool missed_messages(const Session& session, std::span<const std::uint64_t> numbers);
+  [[nodiscard]] bool missed_messages(const Session& session, const protocol::CheckMissed& request);
+  [[nodiscard]] protocol::WatchCheck check_watched(Session& session, const protocol::CheckWatched& request) const;
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
-  void note(Session& session, std::initializer_list<std::string_view> words);
+  template <class Note>
+  void note(Session& session, const Note& note);
+  [[nodiscard]] std::uint64_t returns_end_us() const;
   void release();
 
   Group& group_;
@@ -83,6 +88,7 @@ class ProxiedClients {
   const Events& events_;
   Closer& closer_;
   ReadyQueue& ready_;
+  ProxyReports reports_;
   ProxyProofs proofs_;
   ClusterView view_;
   std::uint64_t next_client_id_ = 0;

@@ -10,8 +10,6 @@
 
 #include "base/hex.h"
 #include "base/planted.h"
-#include "resp/number.h"
-#include "server/commands/letter_case.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -20,73 +18,54 @@ namespace {
 // A proxy tries again after -CLUSTERDOWN, and reports a mismatch after -WRONGNODE.
 constexpr std::string_view kNotAProxyError =
     "CLUSTERDOWN Only the proxy port of a node of this cluster may open a proxied connection";
-constexpr std::string_view kWrongGroupError = "WRONGNODE group";
-constexpr std::string_view kWrongSecretError = "WRONGNODE secret";
-constexpr std::string_view kWrongLevelError = "WRONGNODE level";
 
-// The proof is PROOF, "nonce from to" and the signature. A request before AUTH may have only ten words.
-constexpr std::size_t kProofWords = 3;
-
-std::string_view identities_in(ProxyProofs::Arguments proof) {
-  return proof[1].substr(proof[1].find(' ') + 1);
+std::string_view identities_in(const protocol::Proof& proof) {
+  return proof.claim.substr(proof.claim.find(' ') + 1);
 }
 
-bool is_of_standalone_proxy(ProxyProofs::Arguments proof) {
-  return !proof.empty() && identities_in(proof).starts_with(kStandaloneIdentity);
-}
-
-// An identity is written "shard:cluster:group".
-ShardId shard_in_identity(std::string_view identity) {
-  return static_cast<ShardId>(resp::parse_uint64(identity.substr(0, identity.find(':'))).value_or(0));
-}
-
-std::string_view group_in_identity(std::string_view identity) {
-  return identity.substr(identity.rfind(':') + 1);
+std::optional<std::string_view> signature_for(const Session& session) {
+  return session.proxy.proof == nullptr ? std::nullopt : std::optional<std::string_view>(*session.proxy.proof);
 }
 
 }  // namespace
 
-ProxyProofs::ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network)
+ProxyProofs::ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
       peers_(services.peers),
       output_(services.output),
-      shard_network_(shard_network) {}
-
-ProxyProofs::Arguments ProxyProofs::without_proof(Arguments arguments) {
-  const bool has_proof = arguments.size() >= 3 + kProofWords && arguments.last(kProofWords).front() == "PROOF";
-  return arguments.first(arguments.size() - (has_proof ? kProofWords : 0));
-}
+      shard_network_(shard_network),
+      reports_(reports) {}
 
 bool ProxyProofs::screen(Session& session, Arguments arguments) {
-  if (arguments.size() < 3 || !(commands::equals_ignoring_case(arguments[2], "local") ||
-                                commands::equals_ignoring_case(arguments[2], "remote"))) {
-    return false;
-  }
+  const std::optional<protocol::Handshake> handshake = protocol::Handshake::parse(arguments);
+  if (!handshake) return false;
   session.may_move_to_proxy = false;
-  const Arguments proof = arguments.subspan(without_proof(arguments).size());
-  const bool has_proof = !proof.empty();
+  const bool has_proof = handshake->proof.has_value();
+  const std::string_view identities = has_proof ? identities_in(*handshake->proof) : "";
   if (session.proxy.active) return false;  // the handshake has waited, and is dispatched again
-  if (arguments.size() == 4 && arguments[3] == "CHALLENGE") {
+  if (handshake->as<protocol::AskChallenge>() != nullptr && !has_proof) {
     std::array<char, 16> nonce{};
     host_.random_bytes(nonce);
     session.proxy.proof = std::make_unique<std::string>(to_hex(nonce));
-    output_.answer(session, [&](resp::Writer& reply) { reply.simple("CHALLENGE " + *session.proxy.proof + " LINK"); });
+    const std::string line = protocol::to_line(protocol::Challenge{*session.proxy.proof});
+    output_.answer(session, [&](resp::Writer& reply) { reply.simple(line); });
     return true;
   }
   const bool is_own_proxy = session.address().peer == kProxySocketAddress;
   const bool is_proven = has_proof || is_own_proxy || session.address().on_link;
-  const bool asks_for_link = without_proof(arguments).size() == 5 && arguments[3] == "LINK";
-  const bool asks_to_watch = without_proof(arguments).size() == 4 && arguments[3] == "WATCH";
+  const bool asks_for_link = handshake->as<protocol::OpenLink>() != nullptr;
+  const bool asks_to_watch = handshake->as<protocol::WatchCluster>() != nullptr;
   // A standalone proxy's clients must be on its link, because that limits what it may do.
-  const bool is_allowed = is_of_standalone_proxy(proof) ? asks_for_link || asks_to_watch : !asks_to_watch;
+  const bool is_allowed = is_from_standalone_proxy(identities) ? asks_for_link || asks_to_watch : !asks_to_watch;
   std::string_view error;
   if (!is_allowed || (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
     error = kNotAProxyError;
   } else if (has_proof) {
-    error = check_proof(session, proof);
-    if (error.empty() && asks_to_watch && any_shard_lacks(Feature::kStandaloneProxy)) error = kWrongLevelError;
+    error = check_proof(session, *handshake->proof);
+    if (error.empty() && asks_to_watch && any_shard_lacks(Feature::kStandaloneProxy))
+      error = text_of(protocol::Refusal::kWrongLevel);
   } else if (!session.address().link_identities.empty()) {
     // Either shard may have left the cluster since the link was proven.
     if (!check_identities(session.address().link_identities).empty()) error = kNotAProxyError;
@@ -94,19 +73,22 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     error = kNotAProxyError;
   }
   if (!has_proof || !error.empty()) session.proxy.proof.reset();
+  if (asks_to_watch && error == text_of(protocol::Refusal::kWrongSecret)) reports_.refused(session, "secret");
+  if (asks_to_watch && error == text_of(protocol::Refusal::kWrongLevel)) reports_.refused(session, "level");
   if (!error.empty()) {
     output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
     return true;
   }
   if (asks_for_link) {
-    accept_link(session, {std::string(arguments[4]), std::string(has_proof ? identities_in(proof) : "")});
+    accept_link(session, {std::string(handshake->as<protocol::OpenLink>()->link_name), std::string(identities)});
     return true;
   }
   if (asks_to_watch) {
     session.proxy.watches = true;
     session.name = "redraft-proxy";
-    const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
-    output_.answer(session, [&](resp::Writer& reply) { reply.simple("WATCH " + *signature); });
+    const std::string_view nonce = handshake->proof.value_or(protocol::Proof{}).claim;
+    reports_.connected(session, nonce.substr(0, nonce.find_first_of("- ")));
+    confirm_opened(session, protocol::WatchCluster::kName);
     return true;
   }
   session.proxy.active = true;
@@ -114,10 +96,15 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
   return false;
 }
 
+void ProxyProofs::confirm_opened(Session& session, std::string_view purpose) {
+  const std::string line = protocol::to_line(protocol::Opened{purpose, signature_for(session)});
+  session.proxy.proof.reset();
+  output_.answer(session, [&](resp::Writer& reply) { reply.simple(line); });
+}
+
 // Any node accepts a link. Only the handshakes of its streams need the leader.
 void ProxyProofs::accept_link(Session& session, LinkRequest request) {
-  const std::string signature = session.proxy.proof != nullptr ? ' ' + *session.proxy.proof : "";
-  output_.answer(session, [&](resp::Writer& reply) { reply.simple("LINK" + signature); });
+  confirm_opened(session, protocol::OpenLink::kName);
   session.proxy.link_request = std::make_unique<LinkRequest>(std::move(request));
   session.hold(Hold::kBecomingLink);
   session.notify_host_after_input = true;
@@ -125,18 +112,19 @@ void ProxyProofs::accept_link(Session& session, LinkRequest request) {
 
 // Returns the error, or replaces the session's challenge by this node's own signature. The proxy signs first, so that a
 // client without the secret gets nothing from which to guess it.
-std::string_view ProxyProofs::check_proof(Session& session, Arguments proof) const {
+std::string_view ProxyProofs::check_proof(Session& session, const protocol::Proof& proof) const {
   if (session.proxy.proof == nullptr) return kNotAProxyError;
   const std::string& cluster_secret = settings_.values().cluster_secret;
-  const std::string& secret = is_of_standalone_proxy(proof) ? *settings_.find("proxy-secret") : cluster_secret;
+  const std::string& secret =
+      is_from_standalone_proxy(identities_in(proof)) ? *settings_.find("proxy-secret") : cluster_secret;
   // Anyone can sign with an empty secret. Without a cluster-secret, all other nodes are on this machine.
-  if (secret.empty() && (!cluster_secret.empty() || !session.address().loopback)) return kWrongSecretError;
+  if (secret.empty() && (!cluster_secret.empty() || !session.address().loopback))
+    return text_of(protocol::Refusal::kWrongSecret);
   const auto signature_of = [&](std::string_view signer) {
-    const std::string text = fmt::format("{} {} {}", signer, *session.proxy.proof, proof[1]);
-    return local::proxy_signature(secret, text);
+    return local::proxy_signature(secret, protocol::text_to_sign(signer, *session.proxy.proof, proof.claim));
   };
   // A challenge allows one attempt, so the time that this comparison takes reveals nothing.
-  if (proof[2] != signature_of("proxy")) return kWrongSecretError;
+  if (proof.signature != signature_of("proxy")) return text_of(protocol::Refusal::kWrongSecret);
   const std::string_view error = check_identities(identities_in(proof));
   if (error.empty()) *session.proxy.proof = signature_of("node");
   return error;
@@ -147,14 +135,16 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   const std::string_view to = identities.substr(identities.find(' ') + 1);
   const std::string own = shard_network_.identity_of(store::kNoShard).text;
   if (own.empty()) return kNotAProxyError;
-  if (identities.starts_with(kStandaloneIdentity)) {  // it expects no identity while it only asks for the leader
-    if (to != from && group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
-    return group_.supports(Feature::kStandaloneProxy) ? std::string_view() : kWrongLevelError;
+  if (is_from_standalone_proxy(identities)) {  // it expects no identity while it only asks for the leader
+    if (to != from && protocol::Identity::group_in(to) != protocol::Identity::group_in(own))
+      return text_of(protocol::Refusal::kWrongGroup);
+    return group_.supports(Feature::kStandaloneProxy) ? std::string_view() : text_of(protocol::Refusal::kWrongLevel);
   }
   if (!planted::is(planted::Bug::kLinkWithoutIdentity)) {
-    if (group_in_identity(to) != group_in_identity(own)) return kWrongGroupError;
-    const bool is_member = group_in_identity(from) == group_in_identity(own);
-    if (!is_member && (to != own || from != shard_network_.identity_of(shard_in_identity(from)).text)) {
+    if (protocol::Identity::group_in(to) != protocol::Identity::group_in(own))
+      return text_of(protocol::Refusal::kWrongGroup);
+    const bool is_member = protocol::Identity::group_in(from) == protocol::Identity::group_in(own);
+    if (!is_member && (to != own || from != shard_network_.identity_of(protocol::Identity::shard_in(from)).text)) {
       return kNotAProxyError;
     }
   }
@@ -172,7 +162,7 @@ std::uint64_t ProxyProofs::ticket_for(const Session& session, std::string_view s
 // A restored group cannot tell what a session of its original has run, so the ticket names the group.
 std::uint64_t ProxyProofs::ticket_for(const Session& session, const store::SessionTable::Key& key) const {
   if (!session.on_standalone_link()) return 0;
-  std::string group(group_in_identity(shard_network_.identity_of(store::kNoShard).text));
+  std::string group(protocol::Identity::group_in(shard_network_.identity_of(store::kNoShard).text));
   if (planted::is(planted::Bug::kResentAfterRestore)) group.clear();
   return ticket_for(session, fmt::format("session {} {} {}", group, key.term, key.connection));
 }
@@ -184,12 +174,11 @@ bool ProxyProofs::any_shard_lacks(Feature feature) const {
   });
 }
 
-// The list has an identity and the lowest feature level that its leader may have, first for this node's group and then
-// for each other shard. It is empty while this node has no group.
-std::string ProxyProofs::list_identities() const {
+// The list is empty while this node has no group.
+std::vector<protocol::Identity> ProxyProofs::list_identities() const {
   const ShardNetwork::Identity own = shard_network_.identity_of(store::kNoShard);
   if (own.text.empty()) return {};
-  std::string text = fmt::format("{} {}", own.text, unsigned{group_.state().applied_level()});
+  std::vector<protocol::Identity> identities{{own.text, group_.state().applied_level()}};
   for (const ShardId shard : shard_network_.shards()) {
     const ShardNetwork::Identity other = shard_network_.identity_of(shard);
     const std::optional<ShardNetwork::Endpoint> leader = shard_network_.leader_of(shard);
@@ -197,14 +186,14 @@ std::string ProxyProofs::list_identities() const {
     if (other.text.empty() || other.text == own.text || !leader) continue;
     // The links between shards identify the nodes of older releases too.
     const bool is_foreign = peers_.mismatches().contains(shard, leader->host, leader->port);
-    text += fmt::format(" {} {}", other.text, is_foreign ? std::uint32_t{commands::kNewestLevel} : other.level);
+    identities.push_back({other.text, is_foreign ? std::uint32_t{commands::kNewestLevel} : other.level});
   }
-  return text;
+  return identities;
 }
 
 void ProxyProofs::note_mismatch(std::string_view identity, std::string_view address, std::string_view reason) {
   const bool is_own = identity == shard_network_.identity_of(store::kNoShard).text;
-  const ShardId shard = is_own ? store::kNoShard : shard_in_identity(identity);
+  const ShardId shard = is_own ? store::kNoShard : protocol::Identity::shard_in(identity);
   if (identity != shard_network_.identity_of(shard).text) return;  // the proxy's map was outdated
   const std::uint64_t term = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{}).term;
   peers_.mismatches().note({shard, term, std::string(address), std::string(reason)});

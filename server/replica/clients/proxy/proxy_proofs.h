@@ -4,9 +4,13 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/commands/feature_level.h"
+#include "server/proxy_protocol/replies.h"
+#include "server/proxy_protocol/requests.h"
 #include "server/replica/clients/client_services.h"
+#include "server/replica/clients/proxy/proxy_reports.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/store/session_table.h"
 
@@ -18,11 +22,10 @@ class ProxyProofs {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network);
+  ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports);
 
   // Examines a CLIENT PROXIED before it is dispatched, and returns true if that has answered it.
   [[nodiscard]] bool screen(Session& session, Arguments arguments);
-  [[nodiscard]] static Arguments without_proof(Arguments arguments);
 
   // A standalone proxy gets a ticket with each client id, session and watched key, and must show it to use them again.
   // Any node can check a ticket, and no proxy can make one. The ticket is 0 for the proxy port of a node.
@@ -30,14 +33,15 @@ class ProxyProofs {
   [[nodiscard]] std::uint64_t ticket_for(const Session& session, const store::SessionTable::Key& key) const;
 
   // These serve CLIENT PROXIED VIEW and MISMATCH.
-  [[nodiscard]] std::string list_identities() const;
+  [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
   [[nodiscard]] bool expects_old_proxies() const { return any_shard_lacks(Feature::kProxyProofs); }
 
  private:
-  [[nodiscard]] std::string_view check_proof(Session& session, Arguments proof) const;
+  [[nodiscard]] std::string_view check_proof(Session& session, const protocol::Proof& proof) const;
   [[nodiscard]] bool any_shard_lacks(Feature feature) const;
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
+  void confirm_opened(Session& session, std::string_view purpose);
   void accept_link(Session& session, LinkRequest request);
 
   const Settings& settings_;
@@ -46,6 +50,7 @@ class ProxyProofs {
   Peers& peers_;
   ClientOutput& output_;
   const ShardNetwork& shard_network_;
+  ProxyReports& reports_;
 };
 
 }  // namespace redraft::replica

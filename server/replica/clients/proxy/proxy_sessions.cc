@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/planted.h"
-#include "resp/number.h"
 #include "server/commands/short_reads.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/session_marks.h"
@@ -21,8 +20,6 @@ namespace {
 
 // No client waits for the end of a session or for a confirmation, so they share entries with other commands.
 constexpr std::uint64_t kSessionChangeDelay_us = 100'000;
-// The value of SESSION's first number with which a proxy says that it understands kDeferred.
-constexpr std::uint64_t kWantedWithDeferral = 2;
 
 }  // namespace
 
@@ -44,42 +41,44 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
 
 // OUTCOME reveals the replies of another connection, so it counts only right after a proven handshake.
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
-  if (arguments[0] != "CLIENT" || session.proxy.proven_request == 0) return false;
-  const std::size_t size = arguments.size() - (session.on_standalone_link() ? 1 : 0);  // without the ticket
-  if (arguments[2] == "OUTCOME") return size == 6 && session.command_number == session.proxy.proven_request;
-  return ((arguments[2] == "SEEN" || arguments[2] == "WATCHES") && arguments.size() == 5) ||
-         (arguments[2] == "SESSION" && (size == 7 || arguments.size() == 7)) ||
-         ((arguments[2] == "END" || arguments[2] == "RETRY") && arguments.size() == 3);
+  using protocol::parse;
+  if (session.proxy.proven_request == 0) return false;
+  if (parse<protocol::AskOutcome>(arguments)) return session.command_number == session.proxy.proven_request;
+  return parse<protocol::Seen>(arguments) || parse<protocol::RestoreWatches>(arguments) ||
+         parse<protocol::BeginSession>(arguments) || parse<protocol::EndSession>(arguments) ||
+         parse<protocol::Retry>(arguments);
 }
 
 bool ProxySessions::serve(Session& session, Arguments arguments) {
-  const auto number = [arguments](std::size_t at) { return resp::parse_uint64(arguments[at]).value_or(0); };
-  const auto has_ticket = [&](const Key& key) {
-    return !session.on_standalone_link() || proxied_.proofs().ticket_for(session, key) == number(arguments.size() - 1);
+  using protocol::parse;
+  const auto is_shown = [&](const Key& key, std::optional<std::uint64_t> ticket) {
+    return !session.on_standalone_link() || proxied_.proofs().ticket_for(session, key) == ticket;
   };
-  if (arguments[2] == "SEEN") {
-    if (session.proxy.session != nullptr) confirm(session, number(3), number(4));
-  } else if (arguments[2] == "END") {
+  if (const auto seen = parse<protocol::Seen>(arguments)) {
+    if (session.proxy.session != nullptr) confirm(session, seen->confirmed, seen->writes_until);
+  } else if (parse<protocol::EndSession>(arguments)) {
     return end(session);
   } else if (!session.pending.empty()) {
     session.hold(Hold::kOrder);
     return false;
-  } else if (arguments[2] == "WATCHES") {
-    const bool is_restored = watched_keys_.restore(session, arguments[3], number(4));
+  } else if (const auto watches = parse<protocol::RestoreWatches>(arguments)) {
+    const bool is_restored = watched_keys_.restore(session, watches->descriptions, watches->verified_index);
     is_restored ? session.writer().integer(0) : session.writer().error("ERR The watched keys cannot be restored");
     output_.report(session);
-  } else if (arguments[2] == "RETRY") {
+  } else if (parse<protocol::Retry>(arguments)) {
     retry(session);
-  } else if (arguments[2] == "SESSION" && level_is_rising()) {
-    awaiting_level_.push_back(session.id());
-    session.hold(Hold::kOutcome);
-    return false;
-  } else if (arguments[2] == "SESSION") {
-    const Key previous{number(4), number(5)};
-    begin(session, number(3), has_ticket(previous) ? previous : Key{});
-    if (number(6) != 0) session.proxy.misrouted = true;
-  } else if (const Key key{number(3), number(4)}; has_ticket(key)) {
-    ask(session, key, number(5));
+  } else if (const auto request = parse<protocol::BeginSession>(arguments)) {
+    if (level_is_rising()) {
+      awaiting_level_.push_back(session.id());
+      session.hold(Hold::kOutcome);
+      return false;
+    }
+    const Key previous{request->previous_term, request->previous_connection};
+    begin(session, request->wanted, is_shown(previous, request->ticket) ? previous : Key{});
+    if (request->misrouted) session.proxy.misrouted = true;
+  } else if (const auto asked = parse<protocol::AskOutcome>(arguments);
+             asked && is_shown({asked->term, asked->connection}, asked->ticket)) {
+    ask(session, {asked->term, asked->connection}, asked->answered);
   } else {
     session.writer().error("INDOUBT outcome unknown");
     output_.report(session);
@@ -124,8 +123,6 @@ void ProxySessions::await_level() {
   }
 }
 
-// The reply has the term, or 0 without a session; the connection; the number of its last request; 1 if this node
-// renames commands; 1 if it may defer requests; and for a standalone proxy the ticket.
 void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& previous) {
   const Key key{wanted != 0 && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
   session.proxy.link->wants_session = wanted != 0;
@@ -133,17 +130,20 @@ void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& pre
   if (previous.term != 0 && !is_current) endings_.push_back({previous, true});
   if (session.proxy.session != nullptr) confirm(session, session.command_number, 0);
   session.proxy.session.reset();
-  const bool may_defer = wanted == kWantedWithDeferral;
+  const bool may_defer = wanted == protocol::BeginSession::kWithDeferral;
   if (key.term != 0) {
     session.proxy.session = std::make_unique<ProxySession>(ProxySession{.term = key.term,
                                                                         .may_defer = may_defer,
                                                                         .confirmed = session.command_number,
                                                                         .recoverable = session.command_number});
   }
-  std::string text = fmt::format("SESSION {} {} {} {} {}", key.term, key.connection, session.command_number,
-                                 settings_.values().renamed_commands.empty() ? 0 : 1, may_defer ? 1 : 0);
-  if (session.on_standalone_link()) text += ' ' + std::to_string(proxied_.proofs().ticket_for(session, key));
-  session.writer().simple(text);
+  protocol::SessionBegun begun{.term = key.term,
+                               .connection = key.connection,
+                               .last_request = session.command_number,
+                               .renames_commands = !settings_.values().renamed_commands.empty(),
+                               .may_defer = may_defer};
+  if (session.on_standalone_link()) begun.ticket = proxied_.proofs().ticket_for(session, key);
+  session.writer().simple(protocol::to_line(begun));
   output_.report(session);
 }
 
@@ -196,8 +196,8 @@ void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer
 void ProxySessions::defer(Session& session) {
   ensure(!std::exchange(session.proxy.link->awaits_retry, true), "the proxy is told of one deferred request at a time");
   ++statistics_.proxy_deferrals;
-  session.writer().raw(kNodeSpeaks);
-  session.writer().error(kDeferred);
+  session.writer().raw(protocol::kNodeSpeaks);
+  session.writer().error(text_of(protocol::Refusal::kDeferred));
   output_.report(session);
   for (std::size_t i = 0; i < session.pending.size(); ++i) {
     Pending& withdrawn = session.pending[i];
@@ -253,7 +253,7 @@ bool ProxySessions::answer(Session& session, const Question& question) {
   const bool is_late = now_.monotonic_us >= question.give_up_us;
   resp::Writer& reply = session.writer();
   if (!group_.leading() || question.key.term > group_.raft()->term().value) {
-    reply.error("CLUSTERDOWN The leader has changed");
+    session.write_not_leader(reply, "CLUSTERDOWN The leader has changed");
   } else if (has_expired || (!is_final && is_late)) {
     reply.error("INDOUBT outcome unknown");
   } else if (!is_final || (record != nullptr && awaits_shards(*record) && !is_late)) {

@@ -28,7 +28,7 @@ class ProxySessions {
   // Returns true for the forms of CLIENT PROXIED that `serve` handles. They have no number and wait for no check.
   // Requires that the connection has a ProxyLink.
   [[nodiscard]] static bool is_own(const Session& session, Arguments arguments) {
-    return arguments.size() >= 3 && arguments[1] == "PROXIED" && is_form(session, arguments);
+    return protocol::is_request(arguments) && is_form(session, arguments);
   }
   // Returns true if the request is consumed, and false if the session is held.
   [[nodiscard]] bool serve(Session& session, Arguments arguments);
@@ -40,7 +40,7 @@ class ProxySessions {
   // Adds the session's mark to the header of a command that is about to be logged. `may_defer` is false if the proxy or
   // this node could not repeat the command.
   void mark(Session& session, CommandHeader& header, bool may_defer);
-  // Writes kDeferred as the reply to the oldest unanswered request, and withdraws all later requests.
+  // Writes -DEFERRED as the reply to the oldest unanswered request, and withdraws all later requests.
   void defer(Session& session);
 
   void closed(const Session& session);

@@ -38,8 +38,8 @@ bool follows_own_eviction(Group& group, Session& session) {
 // Returns true if a script that has only read must be logged, because the proxy may resend it together with later
 // writes of its pipeline. A script that has failed may have been killed, and is never logged.
 bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
-  return commands::is_script_call(command) && once.id.find(kProxyIdTag) != std::string_view::npos &&
-         once.id.ends_with(kPipelinedIdEnd) && !reply.starts_with('-');
+  return commands::is_script_call(command) && protocol::has_proxy_id(once.id) &&
+         once.id.ends_with(protocol::kPipelinedIdEnd) && !reply.starts_with('-');
 }
 
 }  // namespace

@@ -79,7 +79,7 @@ bool Idempotency::in_flight(const IdempotencyTable::Id& id) const {
 
 bool Idempotency::is_resent(Session& session) {
   if (session.proxy.link == nullptr || session.proxy.link->resent_ids.empty()) return false;
-  if (session.idempotency_key.id().find(kProxyIdTag) == std::string_view::npos) return false;
+  if (!protocol::has_proxy_id(session.idempotency_key.id())) return false;
   std::vector<IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
   // The first new id ends the resent part of the pipeline.
   const std::optional<IdempotencyTable::Id> id = IdempotencyTable::read(session.idempotency_key.id());

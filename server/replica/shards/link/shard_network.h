@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -89,6 +90,8 @@ class ShardNetwork {
   [[nodiscard]] virtual std::optional<Endpoint> leader_of(ShardId shard) const = 0;
   // kNoShard stands for this node's group. Its cluster is 0 unless it may speak for a shard.
   [[nodiscard]] virtual Identity identity_of(ShardId shard) const = 0;
+  // Returns the owners of the slots. Without a leader, that includes moves that this node has only heard of.
+  [[nodiscard]] virtual std::map<ShardId, store::SlotSet> slots_by_owner() const = 0;
   // Returns how many slots the running jobs of all shards still have to move, as far as this node knows.
   [[nodiscard]] virtual std::uint32_t slots_moving() const = 0;
   // Returns the shard's ShardState::last_job, as of the state that `slots_moving` counts.

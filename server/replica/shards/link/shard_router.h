@@ -48,6 +48,7 @@ class ShardRouter final : public ShardNetwork {
   [[nodiscard]] ShardId shard_of_node(std::string_view node_name) const override;
   [[nodiscard]] std::optional<Endpoint> leader_of(ShardId shard) const override;
   [[nodiscard]] Identity identity_of(ShardId shard) const override { return identity_.of(shard); }
+  [[nodiscard]] std::map<ShardId, store::SlotSet> slots_by_owner() const override { return map_.slots_by_owner(); }
   [[nodiscard]] std::uint32_t slots_moving() const override { return map_.slots_moving(); }
   [[nodiscard]] std::uint64_t last_job_of(ShardId shard) const override;
 

@@ -1,0 +1,63 @@
+#include "server/replica/clients/proxy/proxy_reports.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace redraft::replica {
+namespace {
+
+constexpr std::size_t kReportMax = 4096;
+constexpr std::size_t kProxyIdMax = 32;
+// Anybody can be refused, so few are kept. A proxy tries again every second.
+constexpr std::size_t kRefusedMax = 16;
+constexpr std::uint64_t kRefusedKept_us = 5'000'000;
+
+std::string host_of_proxy(const Session& session) {
+  return session.address().peer.substr(0, session.address().peer.rfind(':'));
+}
+
+// A proxy must not be able to add lines to INFO.
+std::string printable_prefix(std::string_view text, std::size_t size_max) {
+  std::string result(text.substr(0, size_max));
+  std::ranges::replace_if(
+      result, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return result;
+}
+
+}  // namespace
+
+void ProxyReports::connected(const Session& session, std::string_view id) {
+  const std::string name = printable_prefix(id.substr(0, id.find(',')), kProxyIdMax);
+  proxies_[session.id()] = {fmt::format("id={},host={}", name, host_of_proxy(session))};
+}
+
+void ProxyReports::update(const Session& session, std::optional<std::string_view> report) {
+  const auto found = proxies_.find(session.id());
+  if (found == proxies_.end()) return;
+  Proxy& proxy = found->second;
+  proxy.heard_us = now_.monotonic_us;
+  if (report || proxy.report.empty()) proxy.report = printable_prefix(report.value_or("version=0.5.0"), kReportMax);
+}
+
+void ProxyReports::refused(const Session& session, std::string_view reason) {
+  std::erase_if(refused_, [this](const auto& one) { return now_.monotonic_us > one.second.time_us + kRefusedKept_us; });
+  const std::string host = host_of_proxy(session);
+  if (refused_.size() < kRefusedMax || refused_.contains(host)) refused_[host] = {reason, now_.monotonic_us};
+}
+
+std::vector<std::string> ProxyReports::lines() const {
+  std::vector<std::string> lines;
+  for (const auto& [session, proxy] : proxies_) {
+    if (proxy.report.empty()) continue;
+    const std::uint64_t silent_s = (now_.monotonic_us - proxy.heard_us) / 1'000'000;
+    lines.push_back(fmt::format("{},silent_seconds={},{}", proxy.origin, silent_s, proxy.report));
+  }
+  for (const auto& [host, refused] : refused_) {
+    if (now_.monotonic_us > refused.time_us + kRefusedKept_us) continue;
+    lines.push_back(fmt::format("host={},refused={}", host, refused.reason));
+  }
+  return lines;
+}
+
+}  // namespace redraft::replica
