@@ -51,7 +51,7 @@ std::span<const Parameter> common_options() {
 std::span<const Command> all_commands() {
   static const std::vector<Command> commands{
       {"status",
-       "Show the nodes, what is wrong, and what to do",
+       "Show the nodes and proxies, what is wrong, and what to do",
        "Queries every node of every shard. The exit status is 0 if the cluster is healthy: all slots are served, each "
        "shard answers a linearizable read, all members are up, linked and fit to vote, none is drained, and there is "
        "no warning. It is 1 if the cluster is degraded but serves clients. It is 2 if the cluster or some of its slots "
@@ -301,9 +301,10 @@ std::span<const Command> all_commands() {
        "upgrade finalize",
        finalize_upgrade},
       {"config check",
-       "Validate a configuration file without starting a node",
+       "Validate a configuration file without starting a node or proxy",
        "Also reads the files that it names: included files, the ACL file and certificates. Valid means that a node "
-       "accepts the directives. Addresses and directories that this machine lacks are warnings. The data directory, "
+       "accepts the directives, or a proxy if the file has `nodes`. Addresses and directories that this machine lacks "
+       "are warnings. The data directory, "
        "permissions and ports that are in use are not checked.",
        {{"FILE", {}, "The configuration file.", kRequired}},
        "config check /etc/redraft/redraft.conf",

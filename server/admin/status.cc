@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "server/admin/handlers.h"
+#include "server/admin/proxies.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
 
@@ -327,8 +328,9 @@ std::string status_text(const std::vector<Shard>& shards, const Health& health) 
       if (sharded) row.insert(row.begin(), std::to_string(shard.summary.id));
     }
   }
-  std::string text = fmt::format("{}{}\n\nThe cluster is {}.", sharded ? shard_table(shards) + "\n\n" : "",
-                                 tools::format_table(table), kStateNames[static_cast<std::size_t>(health.state)]);
+  std::string text = fmt::format("{}{}\n\n{}The cluster is {}.", sharded ? shard_table(shards) + "\n\n" : "",
+                                 tools::format_table(table), proxy_table(proxies_of(shards)),
+                                 kStateNames[static_cast<std::size_t>(health.state)]);
   if (health.state != Health::State::kUnavailable) text += "\n" + spare_text(health);
   for (const http::Problem& problem : health.problems) {
     text += fmt::format("\n\n{}: {}\n  {}", problem.severity_name(), problem.what, problem.advice);
@@ -338,7 +340,14 @@ std::string status_text(const std::vector<Shard>& shards, const Health& health) 
 
 Status show_status(const Arguments& arguments, Console& console) {
   const Result<std::vector<Shard>> shards = open_shards(arguments);
-  const Health health = shards ? Health::of(*shards) : Health{Health::State::kUnavailable, {}};
+  Health health = shards ? Health::of(*shards) : Health{Health::State::kUnavailable, {}};
+  const std::vector<http::Proxy> proxies = shards ? proxies_of(*shards) : std::vector<http::Proxy>();
+  // Only this command judges the proxies, so that none of them keeps an operator from working on the nodes.
+  for (http::Problem& problem : http::diagnose_proxies(proxies)) {
+    if (problem.severity != Severity::kNote) health.state = std::max(health.state, Health::State::kDegraded);
+    health.problems.push_back(std::move(problem));
+  }
+  std::ranges::stable_sort(health.problems, std::ranges::greater(), &http::Problem::severity);
   console.set_exit_status(static_cast<int>(health.state));
   Json& json = console.json();
   json.name("state").text(kStateNames[static_cast<std::size_t>(health.state)]);
@@ -353,7 +362,9 @@ Status show_status(const Arguments& arguments, Console& console) {
   for (const Shard& shard : *shards) {
     for (const Node& node : shard.nodes()) add_node_json(shard, node, json);
   }
-  json.end_array().name("problems").begin_array();
+  json.end_array();
+  add_proxies_json(proxies, json);
+  json.name("problems").begin_array();
   for (const http::Problem& problem : health.problems) {
     json.begin_object().name("severity").text(problem.severity_name());
     json.name("what").text(problem.what).name("advice").text(problem.advice).end_object();

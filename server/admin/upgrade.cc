@@ -5,7 +5,9 @@
 #include <tuple>
 
 #include "server/admin/handlers.h"
+#include "server/admin/proxies.h"
 #include "server/admin/shards.h"
+#include "server/http/units.h"
 #include "server/replica/version.h"
 
 namespace redraft::admin {
@@ -106,8 +108,11 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
   const bool is_complete =
       is_uniform && version_numbers(state->newest_version) >= version_numbers(std::string(replica::kRedraftVersion));
   json.end_array().name("complete").boolean(is_complete);
+  const std::vector<http::Proxy> proxies = proxies_of(*shards);
+  add_proxies_json(proxies, json);
   console.print(fmt::format(
-      "{}\n\nThe cluster is at feature level {}. {}", tools::format_table(table), state->cluster_level,
+      "{}\n\n{}The cluster is at feature level {}. {}", tools::format_table(table), proxy_table(proxies),
+      state->cluster_level,
       is_complete  ? "The upgrade is complete."
       : is_uniform ? fmt::format("All nodes run {}, and none has been upgraded to {}, the release of this tool.",
                                  state->newest_version, replica::kRedraftVersion)
@@ -117,6 +122,17 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
   if (is_complete &&
       std::ranges::adjacent_find(state->members, std::not_equal_to(), commit_of) != state->members.end()) {
     console.print("The nodes run different commits of that release.");
+  }
+  const auto old_proxies = std::ranges::count_if(proxies, [&state](const http::Proxy& proxy) {
+    return !proxy.version().empty() && version_numbers(proxy.version()) < version_numbers(state->newest_version);
+  });
+  json.name("old_proxies").number(static_cast<std::uint64_t>(old_proxies));
+  if (old_proxies > 0) {
+    console.print(fmt::format("{} an older release. Proxies can be upgraded at any time.",
+                              http::count_text(static_cast<double>(old_proxies), "proxy runs", "proxies run")));
+  }
+  for (const http::Problem& problem : http::diagnose_proxies(proxies)) {
+    console.print(fmt::format("\n{}: {}\n  {}", problem.severity_name(), problem.what, problem.advice));
   }
   return Done{};
 }

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "server/http/health.h"
 #include "server/http/members.h"
+#include "server/http/proxies.h"
 #include "server/http/shards.h"
 #include "server/http/units.h"
 
@@ -24,7 +25,6 @@ constexpr double kFullIndexMemory = 0.8;
 constexpr double kLowDiskSpace_bytes = 256.0 * 1024 * 1024;
 constexpr double kSlowSync_s = 0.1;
 constexpr double kArchiveLate_s = 300;
-constexpr double kCertificateExpiresSoon_s = 7 * 86400;
 
 constexpr auto kWeakSettings = std::to_array<WeakSetting>({
     {"appendfsync", "a power failure of a majority can lose acknowledged writes"},
@@ -89,7 +89,8 @@ class Diagnosis {
       check_ports();
       check_certificates();
       check_readiness();
-      if (seen_.includes_shards) check_shards();
+      if (seen_.includes_others) check_shards();
+      if (seen_.includes_others) std::ranges::move(diagnose_proxies(proxies_of(info_)), std::back_inserter(found_));
     }
     std::ranges::stable_sort(found_, std::ranges::greater(), &Problem::severity);
     return std::move(found_);
@@ -511,7 +512,7 @@ std::vector<Problem> diagnose(const History& history, History::Clock::time_point
                    .time_since_reply = history.time_since_reply(now),
                    .settled_index = history.settled_index(),
                    .sync_s = history.sync_s(),
-                   .includes_shards = true});
+                   .includes_others = true});
 }
 
 }  // namespace redraft::http

@@ -10,6 +10,8 @@
 
 namespace redraft::http {
 
+inline constexpr double kCertificateExpiresSoon_s = 7 * 86400;
+
 // A description of a problem, and advice for the operator.
 struct Problem {
   enum class Severity : std::uint8_t {
@@ -44,7 +46,7 @@ struct Observation {
   std::chrono::milliseconds time_since_reply = {};
   double settled_index = 0;
   double sync_s = 0;
-  bool includes_shards = false;  // also diagnose what the node knows of all shards
+  bool includes_others = false;  // also diagnose what the node knows of all shards, and of the proxies
 };
 
 // These return the current problems, the most severe first.

@@ -7,6 +7,7 @@
 #include "server/http/diagnosis.h"
 #include "server/http/health.h"
 #include "server/http/members.h"
+#include "server/http/proxies.h"
 #include "server/http/shards.h"
 #include "server/http/slow_command.h"
 
@@ -179,6 +180,9 @@ std::string status_json(const History& history, History::Clock::time_point now, 
   json.name("ready").boolean(all_passed(readiness(info, history.read_error().value_or(read_error_of(nullptr)))));
   add_nodes(history, json);
   add_shards(info, json);
+  json.name("proxies").begin_array();
+  for (const Proxy& proxy : proxies_of(info)) proxy.add_to(json);
+  json.end_array();
   add_problems(history, now, json);
   add_archive_ranges(info, json);
   add_events(history.events(), json);
