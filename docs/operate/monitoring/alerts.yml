@@ -1,5 +1,5 @@
-# Alerts for Prometheus; docs/operate/monitoring.md says how to use them. The job that scrapes the nodes is called
-# redraft here.
+# Alerts for Prometheus; docs/operate/monitoring.md says how to use them. The job that scrapes the nodes and the
+# standalone proxies is called redraft here.
 groups:
   - name: redraft
     rules:
@@ -117,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: The other nodes keep serving while they have quorum. Restart the node; it catches up automatically.
+          description: Restart it. A node catches up automatically, and the others keep serving while they have quorum.
       - alert: RedraftNodeCutOff
         expr: redraft_peer_down_seconds > 300
         labels: {severity: warning}
@@ -283,3 +283,49 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses clients, because maxclients is reached"
           description: Raise maxclients, or look in CLIENT LIST for idle connections.
+      - alert: RedraftProxyOutage
+        expr: redraft_proxy_shards_in_outage > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The proxy {{ $labels.instance }} knows no leader or cannot reach it
+          description: Its log says why. See docs/operate/troubleshooting.md.
+      - alert: RedraftProxyCannotReachNode
+        expr: redraft_proxy_unreachable_nodes > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The proxy {{ $labels.instance }} cannot reach a node, and fails if that node becomes the leader
+          description: redraft-admin status names the node and the cause.
+      - alert: RedraftProxyErrors
+        expr: increase(redraft_proxy_errors_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients of the proxy {{ $labels.instance }} have got errors: {{ $labels.reason }}"
+          description: Its log has the outages.
+      - alert: RedraftProxyClosesClients
+        expr: increase(redraft_proxy_closed_clients_total{reason=~"maxclients|out_of_memory|stalled|internal_error"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} closes or refuses clients: {{ $labels.reason }}"
+          description: Raise its maxclients or its memory. Its log names the clients.
+      - alert: RedraftProxyMemoryFull
+        expr: redraft_proxy_memory_bytes > 0.8 * redraft_proxy_memory_max_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The proxy {{ $labels.instance }} uses more than 80 % of its memory
+          description: Give its container more memory, or raise its maxmemory.
+      - alert: RedraftProxyCertificateExpires
+        expr: redraft_proxy_certificate_expires_in_seconds < 7 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of the proxy {{ $labels.instance }} expires within a week
+          description: Install a new one. See docs/operate/tls.md.
+      - alert: RedraftProxyCertificateNotLoaded
+        expr: redraft_proxy_tls_reload_failed == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate files of the proxy {{ $labels.instance }} have changed and could not be loaded
+          description: Its log says why.

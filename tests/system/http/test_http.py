@@ -10,7 +10,7 @@ import socket
 import subprocess
 import unittest
 
-from cluster import ROOT, Cluster, Process, free_ports, wait_for
+from cluster import ROOT, Cluster, Process, StandaloneProxy, free_ports, wait_for
 from http_port import get
 from shards.metrics_page import shard_metrics_page
 
@@ -89,6 +89,8 @@ class HttpPort(unittest.TestCase):
         with self.leader.connect() as connection:
             connection.ask("REPLICAOF", "NO", "ONE")
         there |= series(shard_metrics_page()).keys()
+        with StandaloneProxy(self.cluster.nodes) as proxy:
+            there |= series(proxy.get("/metrics")[1]).keys()
         board = json.loads((MONITORING / "grafana.json").read_text())
         asked = rules.read_text() + "\n".join(target["expr"] for panel in board["panels"]
                                               for target in panel.get("targets", []))
@@ -104,6 +106,12 @@ class HttpPort(unittest.TestCase):
                  "SnapshotFailing": {"redis_rdb_last_bgsave_status": "0x20"},
                  "SearchMemoryFull": {"redraft_search_memory_bytes": "95x20",
                                       "redraft_search_memory_max_bytes": "100x20"},
+                 "ProxyOutage": {"redraft_proxy_shards_in_outage": "1x20"},
+                 "ProxyCannotReachNode": {"redraft_proxy_unreachable_nodes": "1x20"},
+                 "ProxyErrors": {'redraft_proxy_errors_total{reason="refused"}': "0+1x20"},
+                 "ProxyClosesClients": {'redraft_proxy_closed_clients_total{reason="out_of_memory"}': "0+1x20"},
+                 "ProxyMemoryFull": {"redraft_proxy_memory_bytes": "85x20", "redraft_proxy_memory_max_bytes": "100x20"},
+                 "ProxyCertificateExpires": {"redraft_proxy_certificate_expires_in_seconds": "3600x20"},
                  "SearchIndexAbandoned": {"redraft_search_abandoned_indexes": "1x20"},
                  "MachineMemoryFull": {"redis_memory_used_rss_bytes": "95x20", "redraft_usable_memory_bytes": "100x20",
                                        "redis_total_system_memory_bytes": "1000x20"},
