@@ -36,7 +36,10 @@ NOT_RUN = {
         **dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
         "D/shard-1": "uses fixed ports; disasters/archived.py runs the same commands",
     },
-    "clients.md": dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+    "clients.md": {
+        **dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
+        "redraft-admin config check": "names a command",
+    },
     "command-line.md": {"Usage:": "the output of the program"},
     "commands.md": {"redraft-admin ": "names a command"},
     "configuration.md": {"redis-cli --cluster": "names a client", "redraft-admin bootstrap": "names a command",
@@ -44,6 +47,7 @@ NOT_RUN = {
     "glossary.md": {"redraft-server proxy": "names a command"},
     "connect.md": {
         **dict.fromkeys(("hello.", "Hello.java"), "test_examples.py runs it, with the library installed"),
+        "redraft-admin status": "names a command",
         "redraft-server proxy": "uses fixed ports; sessions/test_demo.py starts it with these options",
     },
     "data-transfer.md": {"redis-cli --cluster backup": "needs a Redis Cluster"},
@@ -68,10 +72,12 @@ NOT_RUN = {
         "redis-cli --cluster backup": "needs a Redis Cluster",
         "dump.rdb.indexes": "import/test_modules.py runs it",
     },
+    "monitoring.md": dict.fromkeys(("PROXY  ", "warning: The proxy"), "sample output"),
     "overview.md": {"./quickstart demo": "sessions/test_demo.py runs it"},
     "performance.md": {"redis-cli --pipe": "names a client", "bench/report": "takes minutes on an idle machine"},
     "poison-commands.md": {"redis-cli --pipe": "names a client",
                            "READ bomb": "tests/faults/test_poison_reads.py runs it"},
+    "proxy-protocol.md": {"": "an example exchange"},
     "queue.md": {
         **dict.fromkeys(("examples/job_queue.py", "kill -9", "./quickstart"), "test_queue_page.py runs it"),
         "apt install python3-redis": "./runtests installs that package",
@@ -88,7 +94,11 @@ NOT_RUN = {
     "shards.md": {"": "they start clusters of their own on fixed ports; the suite shards runs the same commands"},
     "sizing.md": {"snapshot size": "a formula"},
     "standby.md": {"": "needs two regions; disasters/test_standby_page.py runs it"},
-    "tls.md": {"./quickstart --tls": "installs packages, builds, and uses fixed ports"},
+    "tls.md": {
+        "./quickstart --tls": "installs packages, builds, and uses fixed ports",
+        "nodes 10.0.": "uses fixed ports; proxy/test_observed.py starts a proxy with TLS",
+        "redraft-admin status": "names a command",
+    },
     "upgrade.md": {
         "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
     },
