@@ -1,6 +1,8 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <concepts>
 #include <cstdint>
 #include <optional>
@@ -11,6 +13,7 @@
 #include <vector>
 
 #include "resp/number.h"
+#include "resp/writer.h"
 
 // A message between a proxy and a node is a struct whose `fields` lists its members in their order on the wire. The
 // encoder and the parser both use that list (docs/internals/proxy-protocol.md).
@@ -38,37 +41,36 @@ inline std::uint64_t take_number(std::string_view& text) {
   return words;
 }
 
-// Collects the words of messages. An unset optional field is left out, so such fields come last.
-class WordWriter {
- public:
-  WordWriter() { words_.reserve(8); }
-  void add(std::string_view text) { words_.emplace_back(text); }
-  void add(std::unsigned_integral auto number) { words_.push_back(std::to_string(std::uint64_t{number})); }
-  template <class Field>
-  void add(const std::optional<Field>& field) {
-    if (field) add(*field);
+// Passes each word of a field or a message to `take`. An unset optional field is left out, so such fields come last.
+template <class Field>
+void for_each_word(const Field& field, const auto& take) {
+  if constexpr (std::convertible_to<Field, std::string_view>) {
+    take(std::string_view(field));
+  } else if constexpr (std::unsigned_integral<Field>) {
+    std::array<char, resp::kIntegerTextMax> digits;
+    take(std::string_view(digits.begin(), std::to_chars(digits.begin(), digits.end(), std::uint64_t{field}).ptr));
+  } else if constexpr (requires { field.has_value(); }) {
+    if (field) for_each_word(*field, take);
+  } else if constexpr (requires { field.begin(); }) {
+    for (const auto& element : field) for_each_word(element, take);
+  } else {
+    if constexpr (requires { Field::kName; }) take(Field::kName);
+    std::apply([&](const auto&... parts) { (for_each_word(parts, take), ...); }, Field::fields(field));
   }
-  template <class Field>
-  void add(const std::vector<Field>& rest) {
-    for (const Field& field : rest) add(field);
-  }
-  template <class Message>
-  requires requires(Message& message) { Message::fields(message); }
-  void add(const Message& message) {
-    std::apply([this](const auto&... fields) { (this->add(fields), ...); }, Message::fields(message));
-  }
+}
 
-  // The result is valid until the next call of `add`.
-  [[nodiscard]] std::vector<std::string_view> words() const { return {words_.begin(), words_.end()}; }
-  [[nodiscard]] std::string line() const {
-    std::string line;
-    for (const std::string& word : words_) line += (&word == &words_.front() ? "" : " ") + word;
-    return line;
-  }
-
- private:
-  std::vector<std::string> words_;
-};
+// Returns the words of the fields or messages as bulk strings in a RESP aggregate: an array for '*', a push for '>'.
+[[nodiscard]] std::string to_aggregate(char type, const auto&... fields) {
+  std::size_t count = 0;
+  (for_each_word(fields, [&count](std::string_view) { ++count; }), ...);
+  std::string bytes;
+  bytes.reserve(16 * (count + 1));
+  resp::Writer writer(bytes, resp::Writer::Protocol::kResp3);
+  writer.array(count);
+  bytes.front() = type;
+  (for_each_word(fields, [&writer](std::string_view word) { writer.bulk(word); }), ...);
+  return bytes;
+}
 
 // Fills messages from words. A missing or malformed word leaves its field empty or 0. Replies and notes are read in
 // that way, so that other releases can have fewer or more fields. A request must be `exact`.
@@ -122,13 +124,12 @@ struct NoFields {
   static auto fields(auto&) { return std::tie(); }
 };
 
-// Returns the message's name and fields, separated by spaces.
-template <class Message>
-[[nodiscard]] std::string to_line(const Message& message) {
-  WordWriter writer;
-  if constexpr (requires { Message::kName; }) writer.add(Message::kName);
-  writer.add(message);
-  return writer.line();
+// Returns the words of the fields or messages, separated by spaces.
+[[nodiscard]] std::string to_line(const auto&... fields) {
+  std::string line;
+  (for_each_word(fields, [&line](std::string_view word) { line.append(word).push_back(' '); }), ...);
+  if (!line.empty()) line.pop_back();
+  return line;
 }
 
 // Reads the result of `to_line`. Returns nothing if the line has another name.

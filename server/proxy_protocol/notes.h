@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "resp/reply_reader.h"
-#include "resp/writer.h"
 #include "server/proxy_protocol/fields.h"
 
 // A note is a push message from a leader that is meant for the proxy, and never reaches its client
@@ -101,16 +100,7 @@ inline constexpr std::string_view kNoteTag = "proxy-note";
 
 template <class Kind>
 [[nodiscard]] std::string encode_note(const Kind& note) {
-  WordWriter writer;
-  writer.add(kNoteTag);
-  writer.add(Kind::kName);
-  writer.add(note);
-  std::string bytes;
-  resp::Writer push(bytes, resp::Writer::Protocol::kResp3);
-  const std::vector<std::string_view> words = writer.words();
-  push.push(words.size());
-  for (const std::string_view word : words) push.bulk(word);
-  return bytes;
+  return to_aggregate('>', kNoteTag, note);
 }
 
 // A received push message for which `is_note` is true.

@@ -6,16 +6,9 @@ namespace {
 constexpr std::size_t kViewElements = 7;
 
 std::string routes_to_line(const Routes& routes) {
-  WordWriter writer;
-  writer.add(routes.self);
-  writer.add(routes.home);
-  writer.add(routes.orders_across_shards ? "all" : "shard");
-  writer.add(routes.writes_get_ids ? "yes" : "no");
-  writer.add(routes.idle_timeout_s);
-  writer.add(routes.shards.size());
-  writer.add(routes.shards);
-  writer.add(routes.slots);
-  return writer.line();
+  return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard",
+                 routes.writes_get_ids ? "yes" : "no", routes.idle_timeout_s, routes.shards.size(), routes.shards,
+                 routes.slots);
 }
 
 Routes routes_from_line(std::string_view line) {
@@ -50,12 +43,10 @@ std::uint32_t Identity::shard_in(std::string_view text) {
 }
 
 void View::write(resp::Writer& reply) const {
-  WordWriter identity_words;
-  identity_words.add(identities);
   reply.array(kViewElements);
   reply.bulk(leader ? to_line(*leader) : "");
   reply.bulk(routes ? routes_to_line(*routes) : "");
-  reply.bulk(identity_words.line());
+  reply.bulk(to_line(identities));
   reply.integer(static_cast<std::int64_t>(election_timeout_ms));
   reply.integer(is_home ? 1 : 0);
   reply.bulk(home_nodes);

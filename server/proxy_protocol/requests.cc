@@ -21,21 +21,11 @@ bool read_purpose(Words words, Handshake& handshake) {
 
 }  // namespace
 
-WordWriter begin_request(std::string_view name) {
-  WordWriter writer;
-  for (const std::string_view word : {std::string_view("CLIENT"), std::string_view("PROXIED"), name}) writer.add(word);
-  return writer;
-}
-
 std::string encode(const Handshake& handshake) {
-  WordWriter writer = begin_request(handshake.local ? "LOCAL" : "REMOTE");
-  const auto add = [&writer]<class Part>(const Part& part) {
-    if constexpr (requires { Part::kName; }) writer.add(Part::kName);
-    if constexpr (!std::same_as<Part, std::monostate>) writer.add(part);
+  const auto encode_purpose = [&handshake](const auto& purpose) {
+    return to_aggregate('*', "CLIENT", "PROXIED", handshake.local ? "LOCAL" : "REMOTE", purpose, handshake.proof);
   };
-  std::visit(add, handshake.purpose);
-  if (handshake.proof) add(*handshake.proof);
-  return resp::encode_request(writer.words());
+  return std::visit(encode_purpose, handshake.purpose);
 }
 
 std::optional<Handshake> Handshake::parse(Words request) {

@@ -55,8 +55,8 @@ struct Proof {
 };
 
 struct Handshake {
-  // std::monostate stands for a malformed purpose.
-  using Purpose = std::variant<std::monostate, AskChallenge, OpenLink, WatchCluster, AttachClient, AttachBasic>;
+  struct Malformed : NoFields {};
+  using Purpose = std::variant<Malformed, AskChallenge, OpenLink, WatchCluster, AttachClient, AttachBasic>;
 
   bool local = true;  // the client is on the proxy's machine
   Purpose purpose;
@@ -202,20 +202,21 @@ struct NameReaders {
   return request.size() >= 3 && request[1] == "PROXIED" && request[0] == "CLIENT";
 }
 
-// Returns a writer that has the words CLIENT PROXIED and `name`.
-[[nodiscard]] WordWriter begin_request(std::string_view name);
+// Returns true if a CLIENT PROXIED has the name of one of these requests.
+template <class... Requests>
+[[nodiscard]] bool is_named(Words request) {
+  return request.size() >= 3 && ((request[2] == Requests::kName) || ...);
+}
 
 template <class Request>
 [[nodiscard]] std::string encode(const Request& request) {
-  WordWriter writer = begin_request(Request::kName);
-  writer.add(request);
-  return resp::encode_request(writer.words());
+  return to_aggregate('*', "CLIENT", "PROXIED", request);
 }
 
 // Parses a CLIENT PROXIED. Returns nothing if it has another name, or is malformed.
 template <class Request>
 [[nodiscard]] std::optional<Request> parse(Words request) {
-  if (request.size() < 3 || request[2] != Request::kName) return std::nullopt;
+  if (!is_named<Request>(request)) return std::nullopt;
   WordReader reader(request.subspan(3));
   const auto parsed = reader.next<Request>();
   return reader.exact() ? std::optional(parsed) : std::nullopt;

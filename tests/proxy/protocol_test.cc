@@ -44,7 +44,7 @@ TEST(ProtocolTest, AMalformedRequestIsNotParsed) {
     EXPECT_FALSE(parse<Seen>(split_words(line))) << line;
   }
   EXPECT_FALSE(parse<AnnounceResends>(split_words("C P RESENDS 1 2 3")));
-  EXPECT_NE(Handshake::parse(split_words("C P LOCAL 1 2")).value().as<std::monostate>(), nullptr);
+  EXPECT_NE(Handshake::parse(split_words("C P LOCAL 1 2")).value().as<Handshake::Malformed>(), nullptr);
 }
 
 TEST(ProtocolTest, RepliesAndNotesOfOtherReleasesMayHaveFewerOrMoreFields) {

@@ -41,12 +41,10 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
 
 // OUTCOME reveals the replies of another connection, so it counts only right after a proven handshake.
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
-  using protocol::parse;
+  using namespace protocol;
   if (session.proxy.proven_request == 0) return false;
-  if (parse<protocol::AskOutcome>(arguments)) return session.command_number == session.proxy.proven_request;
-  return parse<protocol::Seen>(arguments) || parse<protocol::RestoreWatches>(arguments) ||
-         parse<protocol::BeginSession>(arguments) || parse<protocol::EndSession>(arguments) ||
-         parse<protocol::Retry>(arguments);
+  if (is_named<Seen, RestoreWatches, BeginSession, EndSession, Retry>(arguments)) return true;
+  return parse<AskOutcome>(arguments) && session.command_number == session.proxy.proven_request;
 }
 
 bool ProxySessions::serve(Session& session, Arguments arguments) {
@@ -80,7 +78,7 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
              asked && is_shown({asked->term, asked->connection}, asked->ticket)) {
     ask(session, {asked->term, asked->connection}, asked->answered);
   } else {
-    session.writer().error("INDOUBT outcome unknown");
+    session.writer().error(asked ? "INDOUBT outcome unknown" : "ERR syntax error");
     output_.report(session);
   }
   return true;
