@@ -236,12 +236,19 @@ bool ProxyClient::unread() const {
   return side().unread(tolerated);
 }
 
+bool ProxyClient::lacks_leader() const {
+  const auto is_open = [](const auto& other) { return other.second->proxied().open(); };
+  return !own_.proxied().open() || !std::ranges::all_of(others_, is_open);
+}
+
 bool ProxyClient::takes_requests() const {
   if (client_ended_) return false;
   // A client may read its replies only after writing its whole pipeline.
   if (side().stopped() || side().closing()) return side().stopped();
   if (!memory_.requests().may_grow()) return false;
-  const std::size_t bytes_max = memory_.requests().is_turn() ? kTurnBacklogMax : upstream_.memory.unanswered_max();
+  std::size_t bytes_max = upstream_.memory.unanswered_max();
+  // A request that cannot be sent is read further, because a disconnect after it must cancel it.
+  if (memory_.requests().is_turn()) bytes_max = std::max(kTurnBacklogMax, lacks_leader() ? bytes_max : 0);
   return !(router_ ? router_->full(bytes_max) : own_.proxied().full(bytes_max, upstream_.leader.has_value()));
 }
 

@@ -65,6 +65,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void apply_limits();
   void close_now(CloseReason reason, std::string_view detail = {});
   void check_for_stall(std::uint64_t now_ms);
+  [[nodiscard]] bool lacks_leader() const;
   [[nodiscard]] bool takes_requests() const;
   [[nodiscard]] ClientSide& side() { return router_ ? router_->client() : own_.proxied().client(); }
   [[nodiscard]] const ClientSide& side() const { return router_ ? router_->client() : own_.proxied().client(); }

@@ -215,8 +215,7 @@ bool Client::finished() const {
   if (closing_) return true;
   if (!session_.half_closed) return false;
   if (session_.waits()) return true;
-  const bool is_abandoned =
-      gave_up_ && (session_.held(replica::Hold::kClientPause) || session_.held(replica::Hold::kNoLeader));
+  const bool is_abandoned = gave_up_ && can_abandon();
   return session_.pending.empty() && (is_abandoned || (session_.input_drained && !session_.held()));
 }
 

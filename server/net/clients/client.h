@@ -109,6 +109,10 @@ class Client final : private multiplex::ByteStream::Owner {
   [[nodiscard]] std::size_t unsent_bytes() const { return session_.unsent(); }
   // Returns true if the connection is closing or half-closed, and has nothing left to run or write.
   [[nodiscard]] bool finished() const;
+  // Returns true if the next request waits, and is dropped if the client gives up.
+  [[nodiscard]] bool can_abandon() const {
+    return session_.held(replica::Hold::kClientPause) || session_.held(replica::Hold::kNoLeader);
+  }
 
   // Returns true if the unsent output has reached client-output-buffer-limit: the hard limit now, or the soft limit for
   // longer than soft_seconds.

@@ -222,7 +222,11 @@ bool Clients::is_full(const Client& client) const {
   if (!client.session().held() && client.session().input_drained) return false;
   // Allow more input from a client that is not reading its replies: it may write a long pipeline before it reads any.
   const bool unread = client.session().held(replica::Hold::kSlowReader);
-  const std::size_t held_max = unparsed_bytes_ > sink_.buffer_bytes_max() ? kCrowdInputMin : kHeldInputMax;
+  std::size_t held_max = unparsed_bytes_ > sink_.buffer_bytes_max() ? kCrowdInputMin : kHeldInputMax;
+  // A disconnect arrives after all of the client's input, and must be noticed before the waiting request runs.
+  if (client.can_abandon() && unparsed_bytes_ <= sink_.buffer_bytes_max() / 2) {
+    held_max = std::max<std::size_t>(held_max, settings_.client_query_buffer_limit / 2);
+  }
   return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : held_max);
 }
 

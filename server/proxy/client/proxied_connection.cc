@@ -19,6 +19,18 @@ using protocol::without_mark;
 
 constexpr std::size_t kSendStep = std::size_t{512} << 10;
 
+bool begins_with_many_short_requests(std::string_view input) {
+  constexpr std::size_t kMany = 64;
+  constexpr std::size_t kShortRequest = 256;
+  input = input.substr(0, kMany * kShortRequest);
+  auto parser = resp::RequestParser::without_limits();
+  for (std::size_t i = 0; i < kMany; ++i) {
+    if (!begins_with_request(parser, input)) return false;
+    input.remove_prefix(parser.consumed());
+  }
+  return true;
+}
+
 }  // namespace
 
 // ---- The client's side
@@ -46,8 +58,7 @@ bool ProxiedConnection::sent_all() const {
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
   if (!open() && (searching() || !knows_leader) && requests_.unanswered().size() > kLeaderlessMax) {
-    auto parser = resp::RequestParser::without_limits();
-    if (begins_with_request(parser, requests_.unanswered())) return true;
+    if (begins_with_many_short_requests(requests_.unanswered())) return true;
   }
   const bool much = requests_.unanswered().size() > bytes_max;
   return stream_.output.size() > bytes_max ||

@@ -34,10 +34,11 @@ namespace redraft::proxy {
 // (docs/internals/decisions/0018-proxy-connections.md).
 class ProxiedConnection {
  public:
-  static constexpr std::size_t kWholeMax = std::size_t{64}
-                                           << 10;  // without a session, longer replies are passed on as they arrive
-  // Without a leader, this many bytes of requests are read ahead, and refused in one call of `refuse_waiting`. Some
-  // clients, such as redis-cli --pipe, need quadratic time for a large backlog of replies.
+  // Without a session, longer replies are passed on as they arrive.
+  static constexpr std::size_t kWholeMax = std::size_t{64} << 10;
+  // Without a leader, this many bytes of short requests are read ahead, and refused in one call of `refuse_waiting`.
+  // Some clients, such as redis-cli --pipe, need quadratic time for a large backlog of replies. Longer requests are
+  // read further, so that the proxy notices if their client gives up.
   static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
 
   explicit ProxiedConnection(ClientOrigin origin) : handshake_(std::move(origin)) {}

@@ -10,12 +10,23 @@ from resp import Connection, command
 from shards.routing import Movable
 from shards.sharded import ask
 
+# Nodes and proxies usually stop reading a waiting client after 1 MiB, and would then not notice its disconnect.
+LONG = b"x" * 3_000_000
 WRITES = {
     "command": [("RPUSH", "jobs", 1)],
     "pipeline": [("GET", "{jobs}x"), ("RPUSH", "jobs", 1), ("GET", "{jobs}x")],
     "transaction": [("MULTI",), ("RPUSH", "jobs", 1), ("EXEC",)],
     "script": [("EVAL", "return redis.call('rpush', KEYS[1], 1)", 1, "jobs")],
 }
+LONG_WRITES = {
+    "long command": [("RPUSH", "jobs", LONG)],
+    "long pipeline": [("RPUSH", "jobs", 1), *[("SET", "{jobs}y", LONG[:10_000])] * 300],
+    "long transaction": [("MULTI",), ("RPUSH", "jobs", 1), ("SET", "{jobs}y", LONG), ("EXEC",)],
+}
+
+
+def abandoned_clients(proxy):
+    return proxy.metrics()['redraft_proxy_closed_clients_total{reason="abandoned"}']
 
 
 def clients_of(proxy):
@@ -23,22 +34,24 @@ def clients_of(proxy):
 
 
 class DuringClientPause(unittest.TestCase):
+    writes, timeouts = WRITES, (0.05, 0.05, 0.05)
+
     def queued_jobs(self, port, leader, requests):
-        """Three attempts time out during the pause, and the fourth waits for its end."""
+        """The first attempts time out during the pause, and the last one waits for its end."""
         def wait_for_paused(count):
             wait_for(lambda: admin.info("clients")["blocked_clients"] == str(count), f"{count} paused clients")
         with leader.connect() as admin:
             admin.ask("DEL", "jobs")
             admin.ask("CLIENT", "PAUSE", 600_000, "WRITE")
-            for attempt in range(4):
+            for timeout in (*self.timeouts, None):
                 with Connection(port) as client:
                     client.send_raw(b"".join(command(*words) for words in requests))
                     wait_for_paused(1)
-                    if attempt == 3:
+                    if timeout is None:
                         admin.ask("CLIENT", "UNPAUSE")
                         self.assertFalse(any([client.read().is_error for _ in requests]))
                     else:
-                        client.set_timeout(0.05)
+                        client.set_timeout(timeout)
                         self.assertRaises(TimeoutError, lambda: [client.read() for _ in requests])
                 wait_for_paused(0)
             return admin.ask("LLEN", "jobs")
@@ -46,7 +59,7 @@ class DuringClientPause(unittest.TestCase):
     def test_every_port_runs_only_the_last_attempt_as_redis_does(self):
         cluster, redis = self.enterContext(Proxied()), self.enterContext(RedisServer())
         proxy, leader = self.enterContext(StandaloneProxy(cluster.nodes)), cluster.wait_leader()
-        for name, requests in WRITES.items():
+        for name, requests in self.writes.items():
             self.assertEqual(self.queued_jobs(redis.port, redis, requests), 1)
             for port in (leader.port, leader.proxy_port, cluster.followers()[0].proxy_port, proxy.port):
                 self.assertEqual(self.queued_jobs(port, leader, requests), 1, (name, port))
@@ -57,14 +70,18 @@ class DuringClientPause(unittest.TestCase):
         for position, (leader,) in enumerate(cluster.groups):
             if cluster.position_of(b"jobs") != position:
                 cluster.move(b"jobs", position)
-            for name, requests in WRITES.items():
+            for name, requests in self.writes.items():
                 self.assertEqual(self.queued_jobs(proxy.port, leader, requests), 1, name)
+
+
+class LongRequestsDuringClientPause(DuringClientPause):
+    writes, timeouts = LONG_WRITES, (1,)
 
 
 class DuringACut(unittest.TestCase):
     def check(self, node, relay, proxy, key):
-        def abandon(client):
-            client.send("SET", key, "abandoned")
+        def abandon(client, *requests):
+            client.send_raw(b"".join(command(*words) for words in requests))
             client.close()
         for is_idle in (True, False):
             pooled, waiting = proxy.connect(), self.enterContext(proxy.connect())
@@ -73,11 +90,15 @@ class DuringACut(unittest.TestCase):
             if is_idle:  # the node does not notice that a paused link is cut
                 wait_for(lambda: min(tcp_counters(proxy, relay, "lastsnd")) > 500, "paused heartbeats")
             relay.flowing.clear()
-            abandon(pooled)
+            abandon(pooled, ("SET", key, "abandoned"))
             waiting.send("GET", key)
             wait_for(lambda: "silent" in proxy.log_tail(1) or "no reply" in proxy.log_tail(1), "noticed cut")
-            abandon(proxy.connect())
-            wait_for(lambda: clients_of(proxy) == 1, "closed clients")
+            before = abandoned_clients(proxy)
+            abandon(proxy.connect(), ("SET", key, "abandoned"))
+            abandon(proxy.connect(), *[("SET", key, LONG[:10_000])] * 300)
+            abandon(proxy.connect(), ("SET", key, LONG))
+            abandon(proxy.connect(), ("MULTI",), ("GET", key), ("SET", key, LONG), ("EXEC",))
+            wait_for(lambda: abandoned_clients(proxy) >= before + 4 and clients_of(proxy) == 1, "closed clients")
             ask(node, "SET", key, "new")
             relay.flowing.set()
             self.assertEqual(waiting.read().value, b"new")
@@ -111,9 +132,9 @@ class DuringAnElection(unittest.TestCase):
             admin.send("SET", "ahead", 1)  # with the longer log, only this node can win
             self.assertTrue(admin.read().is_error)
             other.kill()
-            for _ in range(3):
-                with node.connect(timeout=0.2) as client:
-                    self.assertRaises(TimeoutError, client.call, "RPUSH", "jobs", 1)
+            for job in (1, 1, LONG):
+                with node.connect(timeout=1) as client:
+                    self.assertRaises(TimeoutError, client.call, "RPUSH", "jobs", job)
             other.start()
             self.assertEqual(admin.ask("RPUSH", "jobs", 1), 1)
             self.assertEqual(admin.ask("LLEN", "jobs"), 1)
