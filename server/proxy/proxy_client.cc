@@ -55,11 +55,6 @@ void ProxyClient::on_data(std::string_view bytes) {
   if (!is_counted || !takes_requests()) client_->read(false);
 }
 
-// The client whose turn it is reads at full speed.
-std::size_t ProxyClient::read_size_max() const {
-  return memory_.requests().is_turn() ? SIZE_MAX : upstream_.memory.read_size_max();
-}
-
 void ProxyClient::on_end(multiplex::End end) {
   client_ended_ = true;
   client_gone_ = client_gone_ || end != multiplex::End::kFinished;

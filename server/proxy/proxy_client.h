@@ -40,7 +40,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void on_data(std::string_view bytes) override;
   void on_end(multiplex::End end) override;
   void on_written() override;
-  [[nodiscard]] std::size_t read_size_max() const override;
+  [[nodiscard]] std::size_t read_size_max() const override { return memory_.read_size_max(); }
 
   void schedule() override;
   [[nodiscard]] bool count_memory() override;

@@ -83,6 +83,7 @@ void ProxiedConnection::trim_and_count(std::size_t kept, MemoryUse& use) {
   // `sent_` and `answered_` each keep the requests of a transaction.
   const std::size_t copies = sent_.in_transaction() ? 2 : 0;
   use.expected_request += (1 + copies) * long_request;
+  if (long_request != 0) use.missing += long_request - requests_.unsent().size();
   use.to_copy += copies * std::min(requests_.size(), ConnectionState::kTransactionMax);
   (long_request != 0 ? use.partial_request : use.requests) += requests_.size();
   use.requests += stream_.output.size();

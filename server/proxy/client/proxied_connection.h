@@ -86,7 +86,7 @@ class ProxiedConnection {
     bool sends_in_steps = false;  // the requests are not copied to `to_leader` all at once
   };
   void set_limits(const Limits& limits);
-  // Frees the empty buffers that are larger than `kept`, and adds this object's memory to `use`.
+  // Shrinks the mostly empty buffers that are larger than `kept`, and adds this object's memory to `use`.
   void trim_and_count(std::size_t kept, MemoryUse& use);
   [[nodiscard]] bool collects_long_reply() const { return stream_.partial.size() > kLongMessage; }
   // Returns true if the client could get the beginning of the incomplete reply now.

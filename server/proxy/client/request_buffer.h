@@ -38,14 +38,10 @@ class RequestBuffer {
     bytes_.erase(0, answered_);
     sent_ -= answered_;
     answered_ = 0;
-    // The rest of a pipeline must not keep the memory of a long request.
-    if (bytes_.capacity() > kKeptMax && bytes_.size() < bytes_.capacity() / 8) bytes_.shrink_to_fit();
   }
   [[nodiscard]] std::size_t trim(std::size_t kept) { return trim_buffer(bytes_, kept); }
 
  private:
-  static constexpr std::size_t kKeptMax = std::size_t{1} << 20;
-
   std::string bytes_;
   std::size_t answered_ = 0;
   std::size_t sent_ = 0;

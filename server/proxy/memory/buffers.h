@@ -27,10 +27,10 @@ inline void move_to_end(std::string& to, std::string from) {
   to.swap(from.insert(0, to));
 }
 
-// Frees an empty buffer that is larger than `kept`. Returns the memory that it keeps unused, as far as that is
-// resident.
+// Shrinks a mostly empty buffer that is larger than `kept`, so that the rest of a pipeline does not keep the memory of
+// a long request. Returns the capacity if the buffer is empty.
 inline std::size_t trim_buffer(std::string& buffer, std::size_t kept) {
-  if (buffer.empty() && buffer.capacity() > kept) buffer.shrink_to_fit();
+  if (buffer.capacity() > kept && buffer.capacity() > 4 * buffer.size()) buffer.shrink_to_fit();
   return buffer.empty() ? buffer.capacity() : 0;
 }
 

@@ -47,6 +47,7 @@ ClientMemory::Account::~Account() {
 bool ClientMemory::Account::set(const MemoryUse& use) {
   ClientMemory& memory = memory_;
   requests_.set(use.partial_request, use.expected_request, use.requests);
+  missing_ = use.missing;
   // While there is enough memory, neither slow subscribers nor a few very long replies may use up the budget of all.
   has_collected_ = use.partial_replies > kLongMessage || (has_collected_ && use.replies != 0);
   const std::size_t counted_max = memory.is_short_ ? SIZE_MAX : has_collected_ ? memory.replies_.budget() / 4 : 0;
@@ -66,6 +67,12 @@ bool ClientMemory::Account::set(const MemoryUse& use) {
   // The node of a proxy port has yet to copy the unanswered requests, and may keep them as names or subscriptions.
   const bool is_crowded_port = memory.shares_process_ && memory.clients_ > kManyClients;
   return !is_cause || memory.free_ > (is_crowded_port ? 2 * memory.requests_.complete() : 0);
+}
+
+// A turn covers one request. The client would hold whatever is read beyond that until its next turn.
+std::size_t ClientMemory::Account::read_size_max() const {
+  if (!memory_.requests_are_plenty() && !memory_.is_short_) return SIZE_MAX;
+  return std::max(kLongMessage / 2, requests_.is_turn() ? missing_ : 0);
 }
 
 // The process can grow by several times the counted bytes, because a name or a subscription is kept in several copies.
@@ -95,10 +102,6 @@ void ClientMemory::tick() {
 std::size_t ClientMemory::unanswered_max() const {
   if (requests_are_plenty()) return std::clamp(requests_.budget() / 2 / clients_, kUnansweredLeast, kUnansweredUsual);
   return held_ > kGenerousMax || is_short_ ? kUnansweredUsual : kUnansweredGenerous;
-}
-
-std::size_t ClientMemory::read_size_max() const {
-  return requests_are_plenty() || requests_.any_waits() || is_short_ ? kLongMessage / 2 : SIZE_MAX;
 }
 
 std::size_t ClientMemory::idle_buffer_max() const {

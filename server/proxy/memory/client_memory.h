@@ -17,8 +17,9 @@ struct MemoryUse {
   std::size_t partial_replies = 0;   // until the rest has come from the leaders
   std::size_t replies = 0;           // until the client has read them
   std::size_t state = 0;             // the open transaction and the watched keys
-  // These two are not part of `held`.
+  // These are not part of `held`.
   std::size_t idle = 0;     // the capacity of empty buffers
+  std::size_t missing = 0;  // the least that the client has yet to send of the long request
   std::size_t to_copy = 0;  // what may have to be copied at once, as when the leader changes
 
   [[nodiscard]] std::size_t held() const { return partial_request + requests + partial_replies + replies + state; }
@@ -39,6 +40,8 @@ class ClientMemory {
 
     // Returns false if the client must be closed, because it holds too much of a memory that has run out.
     [[nodiscard]] bool set(const MemoryUse& use);
+    // Returns how many bytes may be read from the client at once.
+    [[nodiscard]] std::size_t read_size_max() const;
     [[nodiscard]] const MessageTurns::Share& requests() const { return requests_; }
     [[nodiscard]] const MessageTurns::Share& replies() const { return replies_; }
 
@@ -48,6 +51,7 @@ class ClientMemory {
     MessageTurns::Share replies_;
     std::size_t held_ = 0;
     std::size_t idle_ = 0;
+    std::size_t missing_ = 0;     // of the long request
     bool has_collected_ = false;  // the unread replies may include a long one
   };
 
@@ -68,9 +72,8 @@ class ClientMemory {
   [[nodiscard]] bool is_short() const { return is_short_; }
   [[nodiscard]] bool is_exhausted() const { return free_ == 0; }
   [[nodiscard]] bool any_request_waits() const { return requests_.any_waits(); }
-  // Returns how many bytes of requests a client may have unanswered, and how many may be read from it at once.
+  // Returns how many bytes of requests a client may have unanswered.
   [[nodiscard]] std::size_t unanswered_max() const;
-  [[nodiscard]] std::size_t read_size_max() const;
   // Returns the capacity that an empty buffer of an active client may keep.
   [[nodiscard]] std::size_t idle_buffer_max() const;
   // Returns true if long replies are passed on as they arrive, because clients do not read the complete ones.
@@ -83,7 +86,9 @@ class ClientMemory {
  private:
   void measure();
   void note_change(std::size_t bytes);
-  [[nodiscard]] bool requests_are_plenty() const { return requests_.complete() > requests_.budget() / 2; }
+  [[nodiscard]] bool requests_are_plenty() const {
+    return requests_.complete() > requests_.budget() / 2 || requests_.any_waits();
+  }
 
   Host& host_;
   const bool shares_process_;

@@ -84,6 +84,7 @@ std::optional<RequestGroup> RequestGrouper::next() {
     if (std::exchange(isolates_next_, false)) break;
   }
   if (begin_ >= input_.size() - begin_) input_.erase(0, std::exchange(begin_, 0));
+  announced_size_ = rest().size() + parser_.needed();
   if (group.count == 0) return std::nullopt;
   group.exclusive = group.exclusive || !complete;
   group.batchable = group.batchable && group.count == 1 && !group.has_transaction;
@@ -186,7 +187,7 @@ void RequestGrouper::add_data_command(RequestGroup& group, Arguments arguments) 
 }
 
 std::size_t RequestGrouper::size_of_incomplete() const {
-  return malformed_ ? SIZE_MAX : rest().size() + parser_.needed();
+  return malformed_ ? SIZE_MAX : std::max(rest().size(), announced_size_);
 }
 
 // Looks only at the request's first two words, which are the command and its key in most cases.

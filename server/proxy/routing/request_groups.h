@@ -100,6 +100,7 @@ class RequestGrouper {
 
   std::string input_;
   std::size_t begin_ = 0;
+  std::size_t announced_size_ = 0;  // of the incomplete request, at the last call of `next`
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   bool malformed_ = false;
   bool in_transaction_ = false;

@@ -94,6 +94,7 @@ void RequestRouter::trim_and_count(std::size_t kept, MemoryUse& use) {
     use.requests -= forwarded;
     use.partial_request += begun + forwarded;
     use.expected_request += 2 * size;
+    use.missing += size - begun;
   } else {
     use.requests += begun + group_bytes_;
   }

@@ -76,6 +76,13 @@ class OneShard(unittest.TestCase):
                                 (100, transaction(*[("SET", "value", b"v" * 100 * KB)] * 2)[:-1] + [("DISCARD",)])):
             self.assertEqual(set(all_at_once(proxy.port, count, requests)), {len(b"+OK\r\n")})
 
+    def test_pipelines_of_long_requests(self):
+        """While a client waits for its next turn, it must not keep the memory of its previous request."""
+        proxy = self.start_proxy()
+        for count, size, length in ((400, 100 * KB, 6), (300, 500 * KB, 4), (100, 1500 * KB, 2)):
+            requests = [("SET", "value", b"v" * size)] * length
+            self.assertEqual(set(all_at_once(proxy.port, count, requests)), {len(b"+OK\r\n")})
+
     def test_maxmemory_takes_the_place_of_the_machine_and_a_longer_request_is_refused(self):
         proxy = self.start_proxy("--maxmemory", "64mb", megabytes=None)
         self.assertEqual(proxy.metrics()["redraft_proxy_memory_max_bytes"], 64 * MB)
