@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint64_t kIdleAfter_ms = 1000;
 constexpr std::size_t kUncountedInputMax = 4096;
 constexpr std::size_t kTurnBacklogMax = std::size_t{1} << 20;  // of a long request that waits for its leader
+constexpr std::size_t kLeaderlessTurnMax = std::size_t{16} << 20;
 constexpr std::uint64_t kStalledMax_ms = 5'000;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
@@ -242,8 +243,8 @@ bool ProxyClient::takes_requests() const {
   if (side().stopped() || side().closing()) return side().stopped();
   if (!memory_.requests().may_grow()) return false;
   std::size_t bytes_max = upstream_.memory.unanswered_max();
-  // A request that cannot be sent is read further, because a disconnect after it must cancel it.
-  if (memory_.requests().is_turn()) bytes_max = std::max(kTurnBacklogMax, lacks_leader() ? bytes_max : 0);
+  // A request that cannot be sent is read to its end, so that it gets an error, or a disconnect can cancel it.
+  if (memory_.requests().is_turn()) bytes_max = lacks_leader() ? kLeaderlessTurnMax : kTurnBacklogMax;
   return !(router_ ? router_->full(bytes_max) : own_.proxied().full(bytes_max, upstream_.leader.has_value()));
 }
 

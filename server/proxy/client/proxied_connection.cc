@@ -60,7 +60,7 @@ bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
   if (!open() && (searching() || !knows_leader) && requests_.unanswered().size() > kLeaderlessMax) {
     if (begins_with_many_short_requests(requests_.unanswered())) return true;
   }
-  const bool much = requests_.unanswered().size() > bytes_max;
+  const bool much = requests_.unanswered().size() > std::max(bytes_max, std::min(read_to_refuse_, kLongMessage));
   return stream_.output.size() > bytes_max ||
          (much && (!may_send() || !queue_.empty() || stream_.held_back || stream_.throttled));
 }
@@ -71,9 +71,11 @@ void ProxiedConnection::set_limits(const Limits& limits) {
   if (gets_turn) send_requests();
 }
 
-// Returns the least size of the incomplete request if that is long, and nothing else keeps it from being sent.
+// Returns the least size of the incomplete request if that is long, and nothing else keeps it from being sent or
+// refused.
 std::size_t ProxiedConnection::size_of_long_request() const {
-  if (requests_.size() == 0 || routed_ || !queue_.empty() || stream_.held_back || !may_send()) return 0;
+  if (requests_.size() == 0 || routed_ || !queue_.empty() || stream_.held_back) return 0;
+  if (!may_send()) return read_to_refuse_ > std::max(requests_.unsent().size(), kLongMessage) ? read_to_refuse_ : 0;
   const std::size_t size = std::max(requests_.unsent().size(), stream_.parsed + stream_.parser.needed());
   return size > kLongMessage ? size : 0;
 }
@@ -450,6 +452,7 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
         return leave_leader();
       phase_ = Phase::kOpen;
       has_refused_ = false;
+      read_to_refuse_ = 0;
       if (deferred_state_ == DeferredState::kUnsent) deferred_state_ = DeferredState::kRestored;
       ids_.on_accepted(handshake_, now_ms_);
       return awaits_outcome() ? send_step({session_.outcome_request()}) : rebuild();

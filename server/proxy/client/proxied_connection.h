@@ -350,6 +350,8 @@ class ProxiedConnection {
   std::uint64_t last_input_ms_ = 0;
   std::string leader_;
   bool has_refused_ = false;  // `refuse_waiting` has answered a request since the last accepted handshake
+  std::size_t read_to_refuse_ =
+      0;  // how much `refuse_waiting` wants to have of the incomplete request that it has left
   std::optional<Gap> gap_;
 
   // The requests.

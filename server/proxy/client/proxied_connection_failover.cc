@@ -291,9 +291,15 @@ std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
   auto parser = resp::RequestParser::without_limits();
   const std::size_t waiting = requests_.unanswered().size();
   std::size_t refused = 0;
+  read_to_refuse_ = 0;
   while (client_.half_closed() || waiting - requests_.unanswered().size() < kLeaderlessMax) {
     const Request* const request = queue_next_waiting(parser);
-    if (request == nullptr) break;
+    if (request == nullptr) {
+      // A request of many arguments does not announce its size, so it may double until the next call.
+      const std::size_t received = requests_.unanswered().size();
+      read_to_refuse_ = received + std::max(received, parser.needed());
+      break;
+    }
     // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
     const bool echoes = has_refused_ && request->command->id == CommandId::kEcho && !answered_.subscribed();
     has_refused_ = true;

@@ -145,6 +145,26 @@ class TwoShards(OneShard):
 
 
 @needs_small_process
+class WithoutALeader(unittest.TestCase):
+    def test_requests_that_do_not_fit_at_once_all_get_their_error(self):
+        requests = [command("SET", "k", b"v" * 3 * MB), command("RPUSH", "k", *[b"v" * KB] * 500),
+                    command("SET", "k", b"v" * 30 * KB)]
+
+        def error_code(request):
+            with proxy.connect(timeout=60) as client:
+                client.send_raw(request)
+                return client.read().value.split()[0]
+        for cluster in (Cluster(1), Movable(2, 1)):
+            with cluster:
+                proxy = StandaloneProxy(cluster.nodes)
+                proxy.environment = machine(128)
+                with proxy, ThreadPoolExecutor(180) as pool:
+                    for node in cluster.nodes:
+                        node.kill()
+                    self.assertEqual(set(pool.map(error_code, requests * 60)), {b"CLUSTERDOWN"})
+
+
+@needs_small_process
 class LongerThanTheProxy(unittest.TestCase):
     def test_a_reply_is_passed_on_as_it_arrives(self):
         cluster = self.enterContext(Cluster(1))
