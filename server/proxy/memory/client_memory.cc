@@ -46,6 +46,7 @@ ClientMemory::Account::~Account() {
 
 bool ClientMemory::Account::set(const MemoryUse& use) {
   ClientMemory& memory = memory_;
+  requests_.set_goes_first(use.state > kLongMessage);
   requests_.set(use.partial_request, use.expected_request, use.requests);
   missing_ = use.missing;
   // While there is enough memory, neither slow subscribers nor a few very long replies may use up the budget of all.

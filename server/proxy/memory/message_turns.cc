@@ -33,7 +33,7 @@ void MessageTurns::Share::set_incomplete(std::size_t received, std::size_t expec
     state_ = State::kWaiting;
     is_paused_ = false;
     std::list<Share*>& waiting = turns_.waiting_;
-    place_ = waiting.insert(received >= kInterruptedMin ? waiting.begin() : waiting.end(), this);
+    place_ = waiting.insert(goes_first_ || received >= kInterruptedMin ? waiting.begin() : waiting.end(), this);
     turns_.admit();
   }
   if (is_turn()) granted_ = reserved_;

@@ -28,6 +28,8 @@ class MessageTurns {
       turns_.complete_ += complete - std::exchange(complete_, complete);
       if (expected != 0 || state_ != State::kOut) set_incomplete(received, expected);
     }
+    // Puts the client's next messages before the waiting ones, because it holds other memory until they are complete.
+    void set_goes_first(bool goes_first) { goes_first_ = goes_first; }
     [[nodiscard]] bool may_grow() const { return state_ == State::kOut || is_turn(); }
     // Returns true if the client has a long message, and may receive more of it.
     [[nodiscard]] bool is_turn() const;
@@ -47,6 +49,7 @@ class MessageTurns {
     std::size_t granted_ = 0;  // the message keeps its turn up to this size, whatever the others need
     std::size_t complete_ = 0;
     bool is_paused_ = false;
+    bool goes_first_ = false;
   };
 
   void set_budget(std::size_t bytes) { budget_ = bytes; }

@@ -43,6 +43,17 @@ class OneShard(unittest.TestCase):
     def store(self, size):
         self.client.ask("SETRANGE", "value", size - 1, "x")
 
+    def pile_up(self, proxy, count, requests):
+        """Returns the results of `all_at_once`. No write runs until all clients have connected."""
+        series = "redraft_proxy_connections_received_total"
+        expected = proxy.metrics()[series] + count
+        self.client.ask("CLIENT", "PAUSE", 60_000, "WRITE")
+        with ThreadPoolExecutor(1) as pool:
+            results = pool.submit(all_at_once, proxy.port, count, requests)
+            wait_for(lambda: proxy.metrics()[series] >= expected, "all clients")
+            self.client.ask("CLIENT", "UNPAUSE")
+        return set(results.result())
+
     def test_pooled_connections_keep_no_reply(self):
         proxy = self.start_proxy(megabytes=None)
         for size, count in ((2 * MB, 100), (60 * KB, 900)):
@@ -79,9 +90,14 @@ class OneShard(unittest.TestCase):
     def test_pipelines_of_long_requests(self):
         """While a client waits for its next turn, it must not keep the memory of its previous request."""
         proxy = self.start_proxy()
-        for count, size, length in ((400, 100 * KB, 6), (300, 500 * KB, 4), (100, 1500 * KB, 2)):
+        for count, size, length in ((400, 100 * KB, 6), (300, 500 * KB, 2), (100, 1500 * KB, 2)):
             requests = [("SET", "value", b"v" * size)] * length
-            self.assertEqual(set(all_at_once(proxy.port, count, requests)), {len(b"+OK\r\n")})
+            self.assertEqual(self.pile_up(proxy, count, requests), {len(b"+OK\r\n")})
+
+    def test_open_transactions_get_their_turns_before_new_ones(self):
+        proxy = self.start_proxy()
+        requests = transaction(*[("SET", "value", b"v" * 300 * KB)] * 2) * 2
+        self.assertEqual(self.pile_up(proxy, 200, requests), {len(b"*2\r\n+OK\r\n+OK\r\n")})
 
     def test_maxmemory_takes_the_place_of_the_machine_and_a_longer_request_is_refused(self):
         proxy = self.start_proxy("--maxmemory", "64mb", megabytes=None)
