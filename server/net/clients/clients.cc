@@ -17,6 +17,9 @@ namespace {
 // Pause reading from a client whose next request has to wait once it has this many unparsed bytes. The limit does not
 // apply to a request that is merely incomplete.
 constexpr std::size_t kHeldInputMax = std::size_t{1} << 20;
+// Without a leader, a pipeline of such requests is never read further than that. All that is read may be refused at
+// once, and redis-cli --pipe needs quadratic time for so many replies.
+constexpr std::size_t kShortRequestMax = 256;
 
 // These apply while the unparsed input of all clients exceeds client-memory-max. Clients with at most kCrowdInputMin
 // unparsed bytes are still read, so that short requests get through. The others are read one at a time. The client
@@ -224,7 +227,9 @@ bool Clients::is_full(const Client& client) const {
   const bool unread = client.session().held(replica::Hold::kSlowReader);
   std::size_t held_max = unparsed_bytes_ > sink_.buffer_bytes_max() ? kCrowdInputMin : kHeldInputMax;
   // A disconnect arrives after all of the client's input, and must be noticed before the waiting request runs.
-  if (client.can_abandon() && unparsed_bytes_ <= sink_.buffer_bytes_max() / 2) {
+  const bool risks_many_errors =
+      client.session().held(replica::Hold::kNoLeader) && client.session().parser.consumed() <= kShortRequestMax;
+  if (client.can_abandon() && !risks_many_errors && unparsed_bytes_ <= sink_.buffer_bytes_max() / 2) {
     held_max = std::max<std::size_t>(held_max, settings_.client_query_buffer_limit / 2);
   }
   return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : held_max);

@@ -30,7 +30,7 @@ class Leaderless(unittest.TestCase):
                 wait_for(lambda: replies.append(proxied.read().raw[:12]) or len(replies) == 2100, "proxy reply", 30, 0)
             self.assertEqual(set(replies), {b"-CLUSTERDOWN"})
 
-    def test_the_proxy_reads_little_ahead_without_a_leader(self):
+    def test_each_port_reads_little_ahead_without_a_leader(self):
         """It refuses what it has read at once, and redis-cli --pipe needs quadratic time for so many replies."""
         with Proxied(3, short_timeout=True) as cluster:
             survivor = cluster.wait_leader()
@@ -38,13 +38,14 @@ class Leaderless(unittest.TestCase):
                 node.kill()
             with Connection(survivor.proxy_port, timeout=60) as first:
                 wait_for(lambda: first.call("GET", "k").raw.startswith(b"-CLUSTERDOWN"), "loss of the leader", 60)
-            with Connection(survivor.proxy_port) as client:
-                client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 64 << 10)
-                client.socket.setblocking(False)
-                requests, sent = command("SET", "k", "v") * 1000, 0
-                while not select.select([client.socket], [client.socket], [], 60)[0]:
-                    sent += client.socket.send(requests[sent % len(requests):])
-                self.assertLess(sent, 12 << 20)
+            for port in (survivor.proxy_port, survivor.port):
+                with Connection(port) as client:
+                    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 64 << 10)
+                    client.socket.setblocking(False)
+                    requests, sent = command("SET", "k", "v") * 1000, 0
+                    while not select.select([client.socket], [client.socket], [], 60)[0]:
+                        sent += client.socket.send(requests[sent % len(requests):])
+                    self.assertLess(sent, 12 << 20)
 
     def test_redis_cli_pipe_finishes_and_a_connection_works_again_with_a_leader(self):
         pipeline = (command("SET", "k", "v") + command("GET", "k")) * 20_000
