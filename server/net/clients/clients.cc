@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "server/net/listen_address.h"
+#include "server/net/clients/client_address.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
 #include "server/net/say.h"
@@ -57,43 +57,16 @@ constexpr std::string_view kProtected =
 
 }  // namespace
 
-replica::ClientAddress Clients::address_of(const UniqueStream& socket, const std::string& unix_path) const {
-  replica::ClientAddress address;
-  uv_os_fd_t fd = -1;
-  if (uv_fileno(&socket->handle, &fd) == 0) address.fd = fd;
-  if (!unix_path.empty()) {
-    address.peer = unix_path + ":0";
-    address.local = address.peer;
-    address.unix_socket = true;
-    address.loopback = true;
-    return address;
-  }
-  sockaddr_storage name{};
-  int size = sizeof(name);
-  if (uv_tcp_getsockname(&socket->tcp, reinterpret_cast<sockaddr*>(&name), &size) == 0) {
-    address.local = format_address(name);
-    address.loopback = is_loopback(name);
-  }
-  size = sizeof(name);
-  if (uv_tcp_getpeername(&socket->tcp, reinterpret_cast<sockaddr*>(&name), &size) == 0) {
-    address.peer = format_address(name);
-    address.loopback = is_loopback(name);
-  } else {
-    address.peer = "?:0";  // the client has already disconnected, but its requests must still run
-  }
-  return address;
-}
-
 void Clients::accept(UniqueStream socket, const std::string& unix_path) {
   sink_.begin_turn();
-  replica::ClientAddress address = address_of(socket, unix_path);
+  replica::ClientAddress address = client_address_of(socket, unix_path);
   admit(std::move(socket), std::move(address), nullptr);
 }
 
 void Clients::accept(UniqueStream socket, std::unique_ptr<tls::Codec> tls, std::vector<std::string> certified) {
   sink_.begin_turn();
   sealed_input_.resize(kSealedInput);
-  replica::ClientAddress address = address_of(socket, {});
+  replica::ClientAddress address = client_address_of(socket, {});
   address.tls = true;
   address.certified_users = std::move(certified);
   if (Client* client = admit(std::move(socket), std::move(address), std::move(tls))) client->begin();
@@ -133,13 +106,13 @@ replica::Session* Clients::open_session(replica::ClientAddress address) {
 }
 
 void Clients::accept_own(UniqueStream socket) {
-  replica::ClientAddress address = address_of(socket, "redraft-server");
+  replica::ClientAddress address = client_address_of(socket, "redraft-server");
   address.own_process = true;
   accept_internal(std::move(socket), std::move(address));
 }
 
 void Clients::accept_proxied(UniqueStream socket, bool by_tls) {
-  replica::ClientAddress address = address_of(socket, "proxy");
+  replica::ClientAddress address = client_address_of(socket, "proxy");
   address.tls = by_tls;
   accept_internal(std::move(socket), std::move(address));
 }

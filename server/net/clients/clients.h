@@ -109,7 +109,6 @@ class Clients final : public ClientOwner {
   [[nodiscard]] static Client* find(const replica::Session& session) {
     return static_cast<Client*>(session.host_client);
   }
-  [[nodiscard]] replica::ClientAddress address_of(const UniqueStream& socket, const std::string& unix_path) const;
   Client* admit(UniqueStream socket, replica::ClientAddress address, std::unique_ptr<tls::Codec> tls);
   void refuse(const UniqueStream& socket, tls::Codec* tls, std::string_view reason);
   void accept_internal(UniqueStream socket, replica::ClientAddress address);
