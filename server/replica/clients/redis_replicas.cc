@@ -267,6 +267,7 @@ void RedisReplicas::turn() {
     // second.
     if (too_slow(replica)) disconnect(replica, "its replication lag exceeds client-output-buffer-limit");
   }
+  trim_backlog();
 }
 
 void RedisReplicas::send_more(Replica& replica) {
@@ -300,7 +301,7 @@ void RedisReplicas::write(Replica& replica, std::string_view bytes) {
   output_.report(*replica.session);
 }
 
-// Sends pings, disconnects silent replicas, and trims the backlog.
+// Sends pings, disconnects silent replicas, and ends a stream that no replica needs.
 void RedisReplicas::each_second() {
   last_second_us_ = now_.monotonic_us;
   if (effects_.watching() && now_.monotonic_us >= last_ping_us_ + number("repl-ping-replica-period") * kSecond_us) {
@@ -314,7 +315,7 @@ void RedisReplicas::each_second() {
                         now_.monotonic_us > replica.last_ack_us + number("repl-timeout") * kSecond_us;
     if (silent) disconnect(replica, "it sent no acknowledgement within repl-timeout");
   }
-  trim_backlog();
+  expire_backlog();
 }
 
 bool RedisReplicas::too_slow(Replica& replica) {
@@ -344,19 +345,20 @@ void RedisReplicas::disconnect(const Replica& replica, std::string_view why) {
   closer_.kill(*replica.session);
 }
 
-// Keeps as much backlog as the slowest replica needs, and `repl-backlog-size` for replicas that reconnect. The stream
-// ends after `repl-backlog-ttl` without a replica, or at once if no replica that could reconnect was ever online.
+// Keeps as much backlog as the slowest replica needs, and `repl-backlog-size` for replicas that reconnect.
 void RedisReplicas::trim_backlog() {
-  std::uint64_t needed = backlog_.end();
-  bool read = false;
+  std::uint64_t needed = backlog_.end() - std::min(backlog_.end(), number("repl-backlog-size"));
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage < Stage::kSnapshot || replica.dump_only || replica.session->closing) continue;
-    needed = std::min(needed, replica.offset);
-    read = true;
+    if (replica.needs_stream()) needed = std::min(needed, replica.offset);
   }
+  backlog_.drop_before(needed);
+}
+
+// The stream ends after `repl-backlog-ttl` without a replica, or at once if no replica that could reconnect was ever
+// online.
+void RedisReplicas::expire_backlog() {
+  const bool read = std::ranges::any_of(replicas_, [](const auto& one) { return one.second.needs_stream(); });
   if (read) left_us_ = 0;
-  const std::uint64_t kept = std::min(backlog_.end(), number("repl-backlog-size"));
-  backlog_.drop_before(std::min(needed, backlog_.end() - kept));
   const std::uint64_t ttl_s = number("repl-backlog-ttl");  // 0: the backlog is kept forever
   const bool over = left_us_ == 0 || (ttl_s != 0 && (now_.monotonic_us - left_us_) / kSecond_us >= ttl_s);
   if (read || !over) return;

@@ -86,6 +86,8 @@ class RedisReplicas {
     std::string mark;
     bool asked = false;       // the next piece of the RDB file has been requested
     SnapshotBarrier barrier;  // in Stage::kConfirming
+
+    [[nodiscard]] bool needs_stream() const { return stage >= Stage::kSnapshot && !dump_only && !session->closing; }
   };
 
   [[nodiscard]] std::uint64_t number(std::string_view setting) const;
@@ -103,6 +105,7 @@ class RedisReplicas {
   [[nodiscard]] bool too_slow(Replica& replica);
   void disconnect(const Replica& replica, std::string_view why);
   void trim_backlog();
+  void expire_backlog();
   void end_stream();
   [[nodiscard]] std::string random_name();
 

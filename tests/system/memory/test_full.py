@@ -134,6 +134,17 @@ class Data(unittest.TestCase):
             replies = pipeline(client, transaction(("LTRIM", "k", 0, 9), ("LRANGE", "k", 0, -1)))
             self.assertEqual(replies[-1].plain(), [b"OK", [ELEMENT] * 10])
 
+    def test_the_backlog_for_a_redis_replica_that_has_left_stays_small(self):
+        with small_cluster(sizes=[384]) as (cluster, client), RedisServer() as redis:
+            ask(redis, "REPLICAOF", "127.0.0.1", cluster.nodes[0].port)
+            wait_for(lambda: b"state=online" in client.ask("INFO", "replication"), "replica")
+            redis.kill()
+            allocated = []
+            for _ in range(100):
+                pipeline(client, [("SET", "k", ELEMENT)] * 100)
+                allocated.append(int(client.info("memory")["allocator_allocated"]))
+            self.assertLess(max(allocated) - min(allocated), 25 * MB)
+
     def test_a_slot_move_fits_both_machines(self):
         with Movable(2, 1, environments=[machine(384)] * 2) as cluster, cluster.nodes[0].connect() as client:
             key = cluster.new_key(0)
