@@ -11,6 +11,7 @@ std::string report_value(std::string text) {
 }
 
 ProxyClient& Proxy::add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin origin) {
+  watch_.client_arrived();
   auto client = std::make_unique<ProxyClient>(++last_number_, std::move(socket), std::move(origin), upstream_);
   return *clients_.emplace(last_number_, std::move(client)).first->second;
 }

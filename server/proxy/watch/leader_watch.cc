@@ -34,6 +34,14 @@ void LeaderWatch::tick() {
   ask_members();
 }
 
+// The view takes one round trip, and the client's handshake two. Many new clients cause only a few questions.
+void LeaderWatch::client_arrived() {
+  constexpr std::uint64_t kExtraQuestionEvery_ms = 10;
+  if (upstream_.is_standalone() || upstream_.host.now_ms() < next_extra_question_ms_) return;
+  next_extra_question_ms_ = upstream_.host.now_ms() + kExtraQuestionEvery_ms;
+  queries_.try_emplace("", upstream_, "").first->second.ask();
+}
+
 // An idle proxy asks one member at a time, so that many proxies cost the nodes little.
 void LeaderWatch::ask_members() {
   const std::set<std::string> wanted = wanted_nodes();

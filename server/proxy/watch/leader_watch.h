@@ -28,6 +28,8 @@ class LeaderWatch {
 
   // Call it every Proxy::kTick_ms.
   void tick();
+  // Makes a proxy port ask its node now, so that a new subscriber gets the events of a shard that has just joined.
+  void client_arrived();
   // Call it in each event loop iteration, outside the sockets' callbacks.
   [[nodiscard]] News step();
   [[nodiscard]] std::size_t answering_nodes() const;
@@ -49,6 +51,7 @@ class LeaderWatch {
   Upstream& upstream_;
   const std::vector<std::string> seeds_;
   NodeQueries queries_;
+  std::uint64_t next_extra_question_ms_ = 0;
 
   // The state of a standalone proxy.
   std::string group_;  // of the home shard; empty until one has answered

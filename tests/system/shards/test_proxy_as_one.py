@@ -306,3 +306,11 @@ class Changes(ProxyClients):
             node.kill()
         info = client.info()
         self.assertEqual(("redis_version" in info, "used_memory" in info), (True, False))
+
+
+class NewShards(unittest.TestCase):
+    def test_a_new_subscriber_gets_the_events_of_shards_that_have_just_joined(self):
+        for _ in range(8):
+            with Movable(3, 1, OPTIONS, proxy=True) as cluster, Connection(cluster.nodes[2].proxy_port) as subscriber:
+                subscriber.ask("PSUBSCRIBE", "__keyevent@*")
+                self.assertEqual([ask(node, "PUBSUB", "NUMPAT") for node in cluster.nodes], [1, 1, 1])
