@@ -24,6 +24,10 @@ class Backpressure {
     return machine.free_budget() != 0 ? Session::kUnsentMin : Session::kUnsentMin / 4;
   }
 
+  // Returns true while a write that needs memory has to wait, because the size of the data is not known yet.
+  [[nodiscard]] bool awaits_replay() const {
+    return group_.state().replaying() && !group_.has_replayed_log() && group_.machine_memory().known();
+  }
   // Holds a session whose next write does not fit into the log pipeline, and stops reading its socket.
   void hold_for_log(Session& session);
   // Holds the session and returns true if it has too many unsent replies. The host reports when it has sent those
@@ -31,11 +35,11 @@ class Backpressure {
   [[nodiscard]] bool hold_slow_reader(Session& session);
 
   // Resumes the sessions that `hold_for_log` has held and calls `process` for each, until the log pipeline is full
-  // again.
+  // again. A session that is resumed too early loses its place, which would reorder blocking pops.
   template <class Process>
   void release(Process process) {
     const Slice slice(host_);
-    while (!waiting_.empty() && (group_.room_for(0) || !group_.leading())) {
+    while (!waiting_.empty() && ((group_.room_for(0) && !awaits_replay()) || !group_.leading())) {
       Session* session = sessions_.find(waiting_.front());
       waiting_.pop_front();
       if (session == nullptr) continue;

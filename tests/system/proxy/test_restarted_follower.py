@@ -2,8 +2,8 @@
 
 import unittest
 
-from cluster import SANITIZED, Cluster, wait_for
-from resp import Connection
+from cluster import SANITIZED, Cluster, Proxied, wait_for
+from resp import Connection, command
 from shards.routing import Movable, slot_of
 from shards.sharded import ask
 
@@ -68,3 +68,26 @@ class MissedMove(unittest.TestCase):
             for node in stopped:
                 node.start()
             cluster.wait_agreed()
+
+
+class ReplayingLeader(unittest.TestCase):
+    def test_pops_that_wait_for_the_replay_keep_their_order(self):
+        cluster = self.enterContext(Proxied())
+        leader, successor = cluster.wait_leader(), cluster.followers()[0]
+        slow_write = "redis.call('incr', 'n') for i = 1, 1000000 do end"
+        for _ in range(400):
+            ask(leader, "EVAL", slow_write, 0)
+        cluster.wait_equal(120)
+        successor.kill()
+        successor.start()
+        with Connection(leader.proxy_port) as admin:
+            wait_for(lambda: admin.ask("FAILOVER", "TO", successor.host, successor.port), "start of the transfer")
+        wait_for(lambda: ask(successor, "ROLE")[0] == b"master", "transfer", 120)
+        waiters = [self.enterContext(successor.connect()) for _ in range(11)]
+        for waiter in waiters:  # the reply to ECHO shows that the node has read the pop
+            waiter.send_raw(command("ECHO", "") + command("BLPOP", "queue", 0))
+            waiter.read()
+        with successor.connect() as client:
+            wait_for(lambda: client.info("clients")["blocked_clients"] == "11", "blocked clients", 120)
+            client.ask("RPUSH", "queue", *range(11))
+        self.assertEqual([int(waiter.read().plain()[1]) for waiter in waiters], list(range(11)))

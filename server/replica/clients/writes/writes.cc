@@ -88,8 +88,8 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
     session.hold(Hold::kOrder);
     return false;
   }
-  if (state_.replaying() && !group_.has_replayed_log() && group_.machine_memory().known()) {
-    backpressure_.hold_for_log(session);  // the size of the data is not known yet
+  if (backpressure_.awaits_replay()) {
+    backpressure_.hold_for_log(session);
     return false;
   }
   const bool is_transaction = command.id == CommandId::kExec;
