@@ -63,7 +63,7 @@ def plan_client(rng, generated, requests):
     """Returns a protocol version and encoded batches. Encoding large requests blocks all threads for seconds, so it is
     done before any client connects: a node may close a client that does not read."""
     def choose():
-        if rng.random() < 0.6:
+        if rng.random() < 0.6 or not generated:  # some seeds generate only commands of other types
             return rng.choice(LARGEST)
         words = rng.choice(generated)
         size = rng.choices([0, MACHINE_MB * 4 * KB, MACHINE_MB * 60 * KB, MACHINE_MB * 120 * KB], [30, 15, 2, 1])[0]
