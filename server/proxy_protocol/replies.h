@@ -113,7 +113,7 @@ struct Routes {
   std::vector<SlotRun> slots = {};
 };
 
-// What one node knows of the cluster. All addresses are host:port.
+// One node's view of the cluster. All addresses are host:port.
 struct View {
   struct Leader {
     std::uint64_t term = 0;

@@ -7,7 +7,7 @@
 
 namespace redraft::proxy {
 
-// What the release of a leader can do (docs/internals/proxy-protocol.md#older-releases). The present release has all of
+// The features of a leader's release (docs/internals/proxy-protocol.md#older-releases). The present release has all of
 // these capabilities.
 struct Dialect {
   bool has_client_once = true;        // since 0.2.0, which also has the basic handshake
