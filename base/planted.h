@@ -84,6 +84,11 @@ enum class Bug : std::uint8_t {
   kPopClosedWithoutOutcome,
   kOldTermBelieved,
   kResentAfterRestore,
+  // docs/internals/decisions/0039-message-positions.md
+  kMessageRepeated,
+  kMessageSkipped,
+  kMessageForwardedTwice,
+  kMessageOvertaken,
 };
 
 struct Name {
@@ -159,6 +164,10 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kPopClosedWithoutOutcome, "pop-closed-without-outcome"},
     {Bug::kOldTermBelieved, "old-term-believed"},
     {Bug::kResentAfterRestore, "resent-after-restore"},
+    {Bug::kMessageRepeated, "message-repeated"},
+    {Bug::kMessageSkipped, "message-skipped"},
+    {Bug::kMessageForwardedTwice, "message-forwarded-twice"},
+    {Bug::kMessageOvertaken, "message-overtaken"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

@@ -36,6 +36,8 @@ enum class CommandId : std::uint16_t {
   kProxySession = 26,  // adds replies to a proxy's session, or ends it (state/session_marks.h)
   kScriptInputs = 27,  // what later scripts learn from outside the keyspace (script_inputs.h)
 
+  kShardMessages = 28,  // messages on their way to the home shard (state/shards/message_outbox.h)
+
   kAcl = 100,
   kAclDeluser = 102,
   kAclLoad = 108,

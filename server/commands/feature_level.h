@@ -137,6 +137,8 @@ enum class Feature : std::uint8_t {
   kScriptInputs = 6,   // Scripts get true results from TIME, PUBLISH, PUBSUB and WAIT (store/script_inputs.h).
   kMachineBudget = 6,  // Writes are limited by the machines' memory. One whose reply or working memory does not fit is
                        // refused whole (memory/transient_memory.h).
+
+  kLoggedMessages = 6,  // A proxied PUBLISH is logged, and other shards forward such messages to the home shard's log.
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

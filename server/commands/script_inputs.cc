@@ -52,8 +52,9 @@ class VisibleSubscribers {
     const std::uint64_t home = count_in(tables_[1]);
     return is_repeated_by_proxies(key) ? std::max(own, home) : own + home;
   }
-  [[nodiscard]] std::uint64_t count_by_patterns(std::string_view channel) {
-    std::uint64_t sum = 0;
+  [[nodiscard]] std::uint64_t receivers(std::string_view channel, bool sharded) {
+    if (sharded) return count(store::kShardChannelPrefix, channel);
+    std::uint64_t sum = count(store::kChannelPrefix, channel);
     const auto matches = [&](std::string_view pattern) { return glob_matches(pattern, channel, steps_); };
     for (const std::string_view pattern : select(store::kPatternPrefix, matches)) {
       sum += count(store::kPatternPrefix, pattern);
@@ -109,6 +110,10 @@ std::uint64_t next_script_time_us(Context& context) {
   return read_us = std::max(earliest_us, read_us + 1) | 1U;
 }
 
+std::uint64_t count_receivers(Context& context, std::string_view channel, bool sharded) {
+  return VisibleSubscribers(context).receivers(channel, sharded);
+}
+
 std::uint64_t answer_from_subscribers(Context& context, CommandId id, std::span<const std::string_view> arguments,
                                       resp::Writer& reply) {
   VisibleSubscribers subscribers(context);
@@ -118,7 +123,7 @@ std::uint64_t answer_from_subscribers(Context& context, CommandId id, std::span<
   const char prefix = sharded ? store::kShardChannelPrefix : store::kChannelPrefix;
   const auto operands = arguments.subspan(2);
   if (id == CommandId::kPublish || id == CommandId::kSpublish) {
-    integer(subscribers.count(prefix, arguments[1]) + (sharded ? 0 : subscribers.count_by_patterns(arguments[1])));
+    integer(subscribers.receivers(arguments[1], sharded));
   } else if (id == CommandId::kPubsubNumpat) {
     integer(subscribers.names(store::kPatternPrefix, {}).size());
   } else if (id == CommandId::kPubsubNumsub || id == CommandId::kPubsubShardnumsub) {

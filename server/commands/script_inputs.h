@@ -26,6 +26,8 @@ void change_script_inputs(Context& context);
 
 // Returns a time of the logical clock that is later than the times of all earlier scripts.
 [[nodiscard]] std::uint64_t next_script_time_us(Context& context);
+// Returns how many subscribers a message on this channel has.
+[[nodiscard]] std::uint64_t count_receivers(Context& context, std::string_view channel, bool sharded);
 // Replies to PUBLISH, SPUBLISH or a subcommand of PUBSUB, and sends no message. Returns the work (Context::work).
 [[nodiscard]] std::uint64_t answer_from_subscribers(Context& context, CommandId id,
                                                     std::span<const std::string_view> arguments, resp::Writer& reply);

@@ -35,6 +35,7 @@ constexpr auto kWeakSettings = std::to_array<WeakSetting>({
     {"import-mode", "writes see expired keys, and can bring them back", true},
     {"proxy-pipeline-order", "a pipeline keeps its order only within each shard"},
     {"proxy-retry-writes", "writes in flight get -INDOUBT when a leader crashes"},
+    {"proxy-publish", "a failover can lose published messages, and closes subscribers"},
     {"audit-interval", "a node with diverged data is not detected"},
 });
 

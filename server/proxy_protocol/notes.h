@@ -82,6 +82,21 @@ struct Invalidations : NoFields {
   static constexpr std::string_view kName = "invalidations";
 };
 
+// The node's backlog no longer has the messages that follow the subscriber's position.
+struct Missed : NoFields {
+  static constexpr std::string_view kName = "missed";
+};
+
+// The request whose reply follows has published a message that the home shard does not have yet.
+struct Forwarding : NoFields {
+  static constexpr std::string_view kName = "forwarding";
+};
+
+// The home shard has all those messages, or has not answered for so long that the client must wait no longer.
+struct Forwarded : NoFields {
+  static constexpr std::string_view kName = "forwarded";
+};
+
 }  // namespace note
 
 inline constexpr std::string_view kNoteTag = "proxy-note";

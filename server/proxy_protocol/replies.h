@@ -47,6 +47,7 @@ struct Attached {
   static constexpr std::uint64_t kWithWatches = 2;
   static constexpr std::uint64_t kOnLink = 3;
   static constexpr std::uint64_t kMarksOnlyRedirects = 4;  // also on a link
+  static constexpr std::uint64_t kWithPositions = 5;       // also on a link
 
   std::uint64_t term = 0;
   std::uint64_t client_id = 0;
@@ -68,8 +69,11 @@ struct SessionBegun {
   bool renames_commands = false;
   bool may_defer = false;
   std::optional<std::uint64_t> ticket = {};
+  // Whether PUBLISH is a write of the session. Only a proxy that understands positions is told, after a ticket or 0.
+  std::optional<bool> logs_publish = {};
   static auto fields(auto& self) {
-    return std::tie(self.term, self.connection, self.last_request, self.renames_commands, self.may_defer, self.ticket);
+    return std::tie(self.term, self.connection, self.last_request, self.renames_commands, self.may_defer, self.ticket,
+                    self.logs_publish);
   }
 };
 

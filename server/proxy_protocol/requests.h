@@ -9,6 +9,7 @@
 
 #include "resp/request.h"
 #include "server/proxy_protocol/fields.h"
+#include "server/proxy_protocol/positions.h"
 
 // The requests of a proxy to a node. Each begins with CLIENT PROXIED and its name (docs/internals/proxy-protocol.md).
 
@@ -95,11 +96,18 @@ struct RestoreWatches {
   static auto fields(auto& self) { return std::tie(self.descriptions, self.verified_index); }
 };
 
-struct CheckMissed {
-  static constexpr std::string_view kName = "MISSED";
-  std::uint64_t gap_ms = 0;
-  std::optional<std::uint64_t> bytes_received = {};  // on the stream that was lost
-  static auto fields(auto& self) { return std::tie(self.gap_ms, self.bytes_received); }
+// Precedes the subscriptions that a proxy repeats. The subscriber gets no logged message until ReplayMessages.
+struct SetPosition {
+  static constexpr std::string_view kName = "POSITION";
+  MessageProgress progress;
+  // For a subscriber that has no position at this shard yet, so that the index is 0: for how long it has subscribed.
+  std::uint64_t subscribed_ms = 0;
+  static auto fields(auto& self) { return std::tie(self.progress, self.subscribed_ms); }
+};
+
+// Follows the subscriptions. Later requests wait until the subscriber has been sent the messages after its position.
+struct ReplayMessages : NoFields {
+  static constexpr std::string_view kName = "REPLAY";
 };
 
 struct BeginSession {
@@ -111,8 +119,12 @@ struct BeginSession {
   std::uint64_t previous_connection = 0;
   bool misrouted = false;
   std::optional<std::uint64_t> ticket = {};  // for the previous session
+  // This field is set if the proxy understands position lines, and then requires `ticket` to be set. If it is true, the
+  // leader sends note::Forwarded when the home shard has the messages of the earlier leaders.
+  std::optional<bool> awaits_forwarding = {};
   static auto fields(auto& self) {
-    return std::tie(self.wanted, self.previous_term, self.previous_connection, self.misrouted, self.ticket);
+    return std::tie(self.wanted, self.previous_term, self.previous_connection, self.misrouted, self.ticket,
+                    self.awaits_forwarding);
   }
 };
 
@@ -163,6 +175,14 @@ struct ReportMismatch {
 };
 
 // ---- Older releases
+
+// Asks whether a subscriber may have missed a message that has no position.
+struct CheckMissed {
+  static constexpr std::string_view kName = "MISSED";
+  std::uint64_t gap_ms = 0;
+  std::optional<std::uint64_t> bytes_received = {};  // on the stream that was lost
+  static auto fields(auto& self) { return std::tie(self.gap_ms, self.bytes_received); }
+};
 
 // Follows a repeated WATCH. Index 0 reports that the proxy has lost the watched keys.
 struct CheckWatched {

@@ -24,7 +24,8 @@ add_library(state
   state/search_changes.cc state/session_requests.cc state/skipped_commands.cc state/state_machine.cc
   state/reply_estimate.cc state/transactions.cc state/user_changes.cc
   state/shards/borrowed_keys.cc state/shards/catalog.cc state/shards/copy_marks.cc state/shards/map_changes.cc
-  state/shards/map_records.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc state/shards/part_runner.cc
+  state/shards/map_records.cc state/shards/message_outbox.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc
+  state/shards/part_runner.cc
   state/shards/request_keys.cc state/shards/shard_commit.cc state/shards/shard_entries.cc state/shards/shard_steps.cc
   state/shards/split_replies.cc state/undo_log.cc state/shards/undoable_scripts.cc)
 target_link_libraries(state PUBLIC settings commands proxy_protocol store raft resp basics PRIVATE OpenSSL::Crypto fmt::fmt)

@@ -4,12 +4,14 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "server/proxy_protocol/ids.h"
+#include "server/proxy_protocol/positions.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
@@ -28,6 +30,36 @@ inline constexpr std::string_view kProxySocketAddress = "proxy:0";
 struct LinkRequest {
   std::string name;
   std::string identities;  // "from to"; empty for the proxy of this process
+};
+
+using protocol::MessagePosition;
+
+// Decides which logged messages a proxied subscriber gets, so that it gets each of them once, in the order of the log.
+struct MessageCursor {
+  enum class State : std::uint8_t {
+    kLive,       // it gets messages as their entries are applied
+    kBehind,     // it gets none, and will get them from the MessageBacklog
+    kReplaying,  // the backlog is being read for it
+  };
+  State state = State::kLive;
+  protocol::MessageProgress sent = {};
+  std::uint64_t offered = 0;           // the copies of the message at `sent.position` that have been sent or skipped
+  std::uint64_t subscribed_at_ms = 0;  // by the logical clock, for a subscriber that has come without a position
+
+  // Moves the cursor forward to just before a position. Returns false if it has reached that position already.
+  bool advance_to(const MessagePosition& position) {
+    if (position <= sent.position) return false;
+    sent = {position, 0};
+    offered = 0;
+    return true;
+  }
+  // Returns true, and counts the copy as sent, unless the subscriber has this copy of the message already.
+  [[nodiscard]] bool takes(const MessagePosition& position) {
+    advance_to(position);
+    if (position < sent.position || ++offered <= sent.copies) return false;
+    ++sent.copies;
+    return true;
+  }
 };
 
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
@@ -53,6 +85,8 @@ struct ProxyLink {
   // The newest term in which a request of this connection was logged in a session.
   std::uint64_t recorded_term = 0;
 
+  std::optional<MessageCursor> cursor = {};  // unset if the proxy does not understand positions
+
   // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
   std::vector<store::IdempotencyTable::Id> resent_ids = {};
 
@@ -70,6 +104,7 @@ struct ProxyLink {
 struct ProxySession {
   std::uint64_t term = 0;
   bool may_defer = false;          // the proxy understands -DEFERRED, and can still send requests
+  bool logs_publish = false;       // the proxy takes PUBLISH for a write of this session
   std::uint64_t confirmed = 0;     // the proxy has the replies up to this request
   std::uint64_t writes_until = 0;  // a write follows the requests up to this one
   // The newest request whose reply the proxy could recover after a failover, because the reply is stored or

@@ -112,6 +112,7 @@ struct Transaction {
   std::uint32_t count = 0;       // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
   bool changes_session = false;
+  bool subscribes = false;
   bool has_key = false;  // in a sharded cluster: a queued command has a key, which has chosen this shard
   std::optional<std::uint32_t> selected_db;  // by the last valid SELECT among them, for ACL checks
   std::string commands;

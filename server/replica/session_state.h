@@ -59,6 +59,9 @@ struct ProxyState {
   std::unique_ptr<ProxyLink> link;
   std::unique_ptr<ProxySession> session;   // only with a link
   std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients
+
+  // Returns nullptr unless the client's proxy understands the positions of messages.
+  [[nodiscard]] MessageCursor* cursor() const { return link != nullptr && link->cursor ? &*link->cursor : nullptr; }
 };
 
 // The session's writes on their way through the log. The code that adds or removes pending requests maintains it.

@@ -26,7 +26,9 @@ constexpr std::size_t kNeverDescribed = SIZE_MAX / 2;
 bool may_change_state(const commands::Command& command) {
   constexpr std::uint32_t kCategories =
       commands::kConnection | commands::kPubsubCategory | commands::kTransactionCategory;
-  if ((command.categories & kCategories) != 0) return command.id != CommandId::kPing;
+  if ((command.categories & kCategories) != 0) {
+    return command.id != CommandId::kPing && command.where != commands::Where::kForward;
+  }
   return command.is(commands::kAdmin) ? command.id == CommandId::kMonitor || command.id == CommandId::kReplconf
                                       : &command == &kUnknownCommand;
 }
@@ -252,7 +254,7 @@ void ConnectionState::queue(const commands::Command& command, Arguments argument
     has_id_ = true;
   } else if (&command == &kUnknownCommand) {
     incomplete_ = true;
-  } else if (may_change_state(command) && command.where != commands::Where::kForward) {
+  } else if (may_change_state(command)) {
     transaction_.changes.push_back({transaction_.count, {arguments.begin(), arguments.end()}});
   }
   ++transaction_.count;
@@ -367,6 +369,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   for (const std::string& request : replication_) add(request);
   for (const std::string& request : tracking_) add(request);
   restore_watches(move, steps);
+  add(move.set_position);
   constexpr std::array<std::string_view, kKinds> kSubscribe{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"};
   for (std::size_t kind = 0; kind < kKinds; ++kind) {
     if (names_[kind].empty()) continue;
@@ -374,9 +377,8 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
     words.insert(words.end(), names_[kind].begin(), names_[kind].end());
     add(resp::encode_request(words), names_[kind].size());
   }
-  if (subscribed() && move.gap_ms) {
-    add(protocol::encode(protocol::CheckMissed{*move.gap_ms, move.bytes_received}), 1, Step::Kind::kMessageCheck);
-  }
+  add(move.check_missed, 1, Step::Kind::kMessageCheck);
+  if (!move.set_position.empty()) add(protocol::encode(protocol::ReplayMessages{}));
   if (monitors_) add(resp::encode_request({"MONITOR"}));
   is_deferred_ = false;
   restore_preparation(steps);
@@ -385,7 +387,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
 
 std::vector<ConnectionState::Step> ConnectionState::rebuild_after_deferral() {
   std::vector<Step> steps;
-  restore_watches({.knows_watches = true, .gap_ms = {}}, steps);
+  restore_watches({.knows_watches = true}, steps);
   restore_preparation(steps);
   return steps;
 }

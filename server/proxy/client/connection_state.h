@@ -48,10 +48,10 @@ class ConnectionState {
     bool knows_watches = false;    // the leader has CLIENT PROXIED WATCHES
     bool repeats_watches = false;  // otherwise: WATCH can be repeated, as after a transfer at release 0.4.0
     bool reports_lost_watches = false;
-    // How long the client could not receive published messages; unset if the leader cannot check for missed ones.
-    std::optional<std::uint64_t> gap_ms;
-    std::optional<std::uint64_t> bytes_received = {};  // from the last leader, if the stream to it was lost
-    std::string after_login = {};                      // a request that must precede the rest of the state
+    std::string after_login = {};  // a request that must precede the rest of the state
+    // For a subscriber: a protocol::SetPosition and a protocol::CheckMissed. Each may be empty.
+    std::string set_position = {};
+    std::string check_missed = {};
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the

@@ -100,7 +100,7 @@ void ProxiedConnection::set_client_unread(bool unread) {
   if (session_.paused() == unread) return;
   session_.set_paused(unread);
   if (answered_.subscribed()) {
-    stream_.backlog = unread ? Stream::Backlog::kPossible : Stream::Backlog::kBeingChecked;
+    gap_.set_unread(unread);
     if (!unread) session_.renew();
   }
   if (!unread) send_requests();
@@ -226,6 +226,7 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
   if (sent_.concerns(command)) {
     request.has_parts =
         ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();
+    if (command.has(commands::kSubscribes)) subscribed_ms_ = now_ms_;
     sent_.apply(command, arguments);
   }
   return request;
@@ -235,7 +236,7 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
 
 void ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
-  stream_.bytes_received += bytes.size();
+  gap_.received(bytes.size());
   while (!bytes.empty() && !wants_another() && !client_.closing()) {
     if (replicates() || (stream_.scanner.ended() && !begin_reply(bytes.front()))) {
       client_.output().append(bytes);
@@ -266,7 +267,7 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
 bool ProxiedConnection::begin_reply(char type) {
-  if (queue_.empty() || stream_.settled > 0 || matcher_.incomplete()) return true;
+  if (queue_.empty() || stream_.settled > 0 || matcher_.incomplete() || type == protocol::kPositionType) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) stream_.scanner.split_next_array();
   if (!asks_for_stream(command) || std::string_view("-|>*").find(type) != std::string_view::npos) return true;
@@ -292,6 +293,7 @@ void ProxiedConnection::begin_passing() {
   stream_.long_reply = Stream::LongReply::kShown;
   collected_ = std::exchange(stream_.partial, {});
   if (is_push(collected_)) {
+    position_.on_push();
     show(collected_);
   } else if (!answer_front(collected_)) {
     stream_.long_reply = Stream::LongReply::kSuppressed;
@@ -311,6 +313,8 @@ void ProxiedConnection::pass_part(std::string_view part) {
 }
 
 void ProxiedConnection::take(std::string_view reply) {
+  if (position_.expects_message()) return push(reply);
+  if (reply.front() == protocol::kPositionType) return position_.on_line(reply);
   if (stream_.paused && !is_note(reply) && !is_push(reply)) stream_.paused = false;
   const bool may_be_error = reply.front() == '-' || protocol::has_mark(reply);
   if (may_be_error && protocol::refusal_in(own_error_in(reply)) == protocol::Refusal::kClosed) {
@@ -403,6 +407,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
 }
 
 void ProxiedConnection::push(std::string_view message) {
+  position_.on_push();
   session_.pushed(message);
   show(message);
   if (!message.empty()) end_output(Output::Kind::kPush);
@@ -475,16 +480,19 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
 
 void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.knows_watches = handshake_.dialect().restores_watches,
-                             .repeats_watches = handshake_.dialect().sends_notes && departure_ != Departure::kLost,
-                             .gap_ms = {}};
+                             .repeats_watches = handshake_.dialect().sends_notes && departure_ != Departure::kLost};
   move.reports_lost_watches = routed_ && handshake_.dialect().sends_notes && authenticated();
-  if (handshake_.dialect().sends_notes && gap_) move.gap_ms = now_ms_ - gap_->began_ms;
-  if (gap_) move.bytes_received = std::exchange(gap_->bytes_received, std::nullopt);
-  if (!handshake_.dialect().marks_refusals) move.bytes_received.reset();
+  if (!answered_.subscribed() || !handshake_.dialect().has_positions) position_ = {};
+  if (position_.is_known()) move.set_position = position_.request(now_ms_);
+  std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
+  if (question && answered_.subscribed() && handshake_.dialect().sends_notes) {
+    if (!handshake_.dialect().marks_refusals) question->bytes_received.reset();
+    move.check_missed = protocol::encode(*question);
+  }
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, requests_.unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
-  session_.connected(handshake_.dialect().has_sessions);  // `send_requests` begins it, as the last step
+  session_.connected(handshake_.dialect());  // `send_requests` begins it, as the last step
   if (stream_.steps.empty()) finish_rebuild();
 }
 
@@ -519,10 +527,9 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
 // The function also runs after a session was renewed at the same leader.
 void ProxiedConnection::finish_rebuild() {
   // Make a tracking client flush its cache: it has missed all invalidations since the previous connection ended.
-  if (gap_ || deferred_state_ != DeferredState::kNone) push(answered_.cache_flush());
-  gap_.reset();
-  if (stream_.backlog == Stream::Backlog::kBeingChecked && !session_.needs_begin())
-    stream_.backlog = Stream::Backlog::kNone;
+  if (gap_.has_begun() || deferred_state_ != DeferredState::kNone) push(answered_.cache_flush());
+  gap_.end();
+  if (!session_.needs_begin()) gap_.on_later_reply();
   if (departure_ == Departure::kLost) departure_ = Departure::kUnplanned;
   rewind();
 }
@@ -539,6 +546,10 @@ void ProxiedConnection::on_note(const protocol::Note& note) {
     stream_.paused = true;
   } else if (note.as<Renew>()) {
     session_.renew();
+  } else if (note.as<Missed>()) {
+    client_.close(CloseReason::kMissedMessage);
+  } else if (note.as<Forwarding>() || note.as<Forwarded>()) {
+    session_.set_awaits_forwarding(note.as<Forwarding>().has_value());
   } else if (note.as<Blocked>() && about_oldest) {
     oldest_.blocked = true;
   } else if (const auto rank = note.as<Rank>(); rank && about_oldest) {

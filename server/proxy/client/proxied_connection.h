@@ -18,8 +18,10 @@
 #include "server/proxy/client/reply_matcher.h"
 #include "server/proxy/client/request_buffer.h"
 #include "server/proxy/client/sent_request.h"
+#include "server/proxy/client/subscriber_position.h"
 #include "server/proxy/client/write_session.h"
 #include "server/proxy/legacy/id_resends.h"
+#include "server/proxy/legacy/message_gap.h"
 #include "server/proxy/memory/client_memory.h"
 #include "server/proxy_protocol/notes.h"
 #include "server/proxy_protocol/refusals.h"
@@ -189,6 +191,12 @@ class ProxiedConnection {
   // Gives up waiting for a shard that does not answer. The unanswered requests must all copy the state of another
   // connection. Returns true if they now count as done without a reply, so that the next leader is given that state.
   [[nodiscard]] bool defer_state_if_silent();
+  // Treats the requests so far as done since that time, because the shard has joined after the client had subscribed.
+  void defer_state_since(std::uint64_t subscribed_ms);
+  // Returns when the client last sent a command that subscribes.
+  [[nodiscard]] std::uint64_t subscribed_ms() const { return subscribed_ms_; }
+  // Returns true while the client must get no reply, because the home shard lacks a message that it has published.
+  [[nodiscard]] bool awaits_forwarding() const { return session_.awaits_forwarding(); }
   // Records that the shard's last known leader could not be reached.
   void note_unreachable() {
     if (phase_ == Phase::kFirstContact) phase_ = Phase::kSearching;
@@ -242,12 +250,6 @@ class ProxiedConnection {
     std::uint64_t doubted_ms = 0;
   };
 
-  // The time during which published messages could not reach the client.
-  struct Gap {
-    std::uint64_t began_ms = 0;
-    std::optional<std::uint64_t> bytes_received = {};  // on the stream that was lost, until a leader has been told
-  };
-
   // The state of the stream to one node. It is discarded when the proxy leaves that node.
   struct Stream {
     enum class Mode : std::uint8_t {
@@ -277,11 +279,6 @@ class ProxiedConnection {
     std::size_t parsed = 0;  // bytes of that request that the parser has seen
     bool throttled = false;  // more has arrived than that, because of Limits::sends_in_steps
 
-    // The proxy has stopped reading for a subscriber, so the node may hold messages that a crash would lose. The reply
-    // to a later request proves that they have all arrived.
-    enum class Backlog : std::uint8_t { kNone, kPossible, kBeingChecked } backlog = Backlog::kNone;
-
-    std::uint64_t bytes_received = 0;
     resp::ReplyScanner scanner;
     std::string partial;  // the beginning of an incomplete reply
     LongReply long_reply = LongReply::kNone;
@@ -320,6 +317,7 @@ class ProxiedConnection {
   void on_step_reply(std::string_view reply);
   void finish_rebuild();
   void on_note(const protocol::Note& note);
+  [[nodiscard]] bool lags_in_messages() const;
   void on_deferral();
   [[nodiscard]] bool must_stay_writable() const;
   void on_refusal(std::string_view reply);
@@ -352,7 +350,8 @@ class ProxiedConnection {
   bool has_refused_ = false;  // `refuse_waiting` has answered a request since the last accepted handshake
   std::size_t read_to_refuse_ =
       0;  // how much `refuse_waiting` wants to have of the incomplete request that it has left
-  std::optional<Gap> gap_;
+  SubscriberPosition position_;
+  MessageGap gap_;
 
   // The requests.
   RequestBuffer requests_;
@@ -377,6 +376,7 @@ class ProxiedConnection {
   bool misrouted_ = false;  // a request was for another shard, and the router has not resumed the connection since
   DeferredState deferred_state_ = DeferredState::kNone;
   std::uint64_t awaits_router_until_ms_ = 0;
+  std::uint64_t subscribed_ms_ = 0;
   std::vector<Output> outputs_;
 };
 

@@ -134,6 +134,11 @@ void ProxiedConnection::note_leader(std::string_view refusal) {
   if (protocol::is_misrouted(refusal) && !routed_) awaits_router_until_ms_ = now_ms_ + kRouterWait_ms;
 }
 
+// Returns true if the leader may have sent a subscriber old messages that have not arrived.
+bool ProxiedConnection::lags_in_messages() const {
+  return answered_.subscribed() && (gap_.may_lag() || session_.paused() || is_message(stream_.partial));
+}
+
 // Returns why the client would have to be closed if the connection to the leader were lost now, or nothing.
 std::optional<CloseReason> ProxiedConnection::cost_of_leaving() const {
   const auto shuts_down = [](const Request& request) { return request.command->id == CommandId::kShutdown; };
@@ -142,8 +147,7 @@ std::optional<CloseReason> ProxiedConnection::cost_of_leaving() const {
   if (sent_all()) return CloseReason::kClientLeft;
   if (stream_.is_raw()) return replicates() ? CloseReason::kStreamCut : CloseReason::kProtocolError;
   if (stream_.long_reply != Stream::LongReply::kNone || matcher_.incomplete()) return CloseReason::kReplyCut;
-  const bool has_backlog = stream_.backlog != Stream::Backlog::kNone || session_.paused();
-  if (answered_.subscribed() && (has_backlog || is_message(stream_.partial))) return CloseReason::kMissedMessage;
+  if (lags_in_messages() && !position_.is_known()) return CloseReason::kMissedMessage;
   // A request that seemed queued by MULTI may have run.
   if (sent_is_stale_ && !queue_.empty() && !session_.active()) return CloseReason::kStateLost;
   return std::nullopt;
@@ -166,14 +170,15 @@ void ProxiedConnection::link_broken() {
 void ProxiedConnection::lost(std::uint64_t complete_ms) {
   last_input_ms_ = std::max(last_input_ms_, complete_ms);
   if (const std::optional<CloseReason> reason = cost_of_leaving()) return client_.close(*reason);
-  if (open() && !gap_) gap_ = Gap{last_input_ms_, stream_.bytes_received};
+  if (open()) gap_.begin_in_stream(lags_in_messages() ? 0 : last_input_ms_);
   departure_ = open() || departure_ == Departure::kLost ? Departure::kLost : Departure::kUnplanned;
   leader_.clear();
   for (Request& request : queue_) {
     // A request that seemed queued may have run, if its MULTI has failed.
     if (sent_is_stale_ && request.queued) request.in_doubt = request.recorded = true;
-    // The session has no record of a PUBLISH, which may have been delivered.
-    if (session_.active() && !request.queued && request.command->where == kForward) request.reply = kInDoubt;
+    // The session has no record of a relayed PUBLISH, which may have been delivered.
+    const bool is_relayed = request.command->where == kForward && !request.queued && !request.recorded;
+    if (session_.active() && is_relayed) request.reply = kInDoubt;
   }
   leave_leader();
 }
@@ -203,7 +208,9 @@ void ProxiedConnection::leave_leader() {
   if (open() && stream_.steps.empty() && departure_ != Departure::kLost) {
     departure_ = stream_.transferring ? Departure::kPlanned : Departure::kUnplanned;
   }
-  if (open() && !gap_) gap_ = Gap{now_ms_};
+  if (open()) gap_.begin(now_ms_);
+  gap_.on_stream_end();
+  position_.on_stream_end();
   stream_ = {};
   rewind();
   requests_.compact();
@@ -216,6 +223,7 @@ void ProxiedConnection::leave_leader() {
 // the reply of each request up to the last one that has run. An error leaves the requests in doubt.
 void ProxiedConnection::on_outcome(std::string_view reply) {
   std::vector<resp::Reply> stored = resp::read_reply(reply).reply.elements;
+  if (routed_ && !stored.empty()) session_.set_awaits_forwarding(true);  // the note about that may have been lost
   if (reply.starts_with('*') && stored.size() <= abandoned_.size()) abandoned_.resize(stored.size());
   for (std::size_t i = 0; stored.size() == abandoned_.size() && i < stored.size(); ++i) {
     abandoned_[i].in_doubt = !stored[i].text.empty();
@@ -286,6 +294,7 @@ const ProxiedConnection::Request* ProxiedConnection::queue_next_waiting(resp::Re
 
 std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
   if (open()) return 0;
+  session_.set_awaits_forwarding(false);
   answer_abandoned();
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();

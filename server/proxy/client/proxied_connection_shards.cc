@@ -59,6 +59,12 @@ bool ProxiedConnection::defer_state_if_silent() {
   if (open() || client_.closing() ||
       (deferred_state_ != DeferredState::kUnsent && now_ms_ < client_.input_ms() + kStateWaitMax_ms))
     return false;
+  defer_state_since(now_ms_);
+  return true;
+}
+
+void ProxiedConnection::defer_state_since(std::uint64_t subscribed_ms) {
+  if (!answered_.subscribed()) position_ = {};
   answered_.defer();
   auto parser = resp::RequestParser::without_limits();
   while (begins_with_request(parser, requests_.unanswered())) {
@@ -67,8 +73,8 @@ bool ProxiedConnection::defer_state_if_silent() {
   }
   requests_.compact();
   sent_ = answered_;
+  if (answered_.subscribed()) position_.begin_at(subscribed_ms);
   deferred_state_ = DeferredState::kUnsent;
-  return true;
 }
 
 // As a leader does, it names the owner only for the first request that uses data.

@@ -23,13 +23,24 @@ constexpr std::size_t kBytesPerReply = 32;
 
 // ---- Beginning and ending
 
+void WriteSession::connected(const Dialect& leader) {
+  offered_ = needs_begin_ = leader.has_sessions;
+  leader_has_positions_ = leader.has_positions;
+  awaits_forwarding_ = awaits_forwarding_ && leader.has_positions;
+}
+
 std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  return protocol::encode(protocol::BeginSession{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
-                                                 .previous_term = term_,
-                                                 .previous_connection = connection_,
-                                                 .misrouted = misrouted,
-                                                 .ticket = ticket_});
+  protocol::BeginSession request{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
+                                 .previous_term = term_,
+                                 .previous_connection = connection_,
+                                 .misrouted = misrouted,
+                                 .ticket = ticket_};
+  if (leader_has_positions_) {
+    request.ticket = ticket_.value_or(0);
+    request.awaits_forwarding = awaits_forwarding_;
+  }
+  return protocol::encode(request);
 }
 
 void WriteSession::on_step_reply(std::string_view reply) {
@@ -40,7 +51,8 @@ void WriteSession::on_step_reply(std::string_view reply) {
   began_ = answered_ = begun->last_request;
   leader_renames_ = begun->renames_commands;
   leader_defers_ = begun->may_defer;
-  ticket_ = begun->ticket;
+  leader_logs_publish_ = begun->logs_publish.value_or(false);
+  ticket_ = begun->ticket != 0U ? begun->ticket : std::nullopt;
   active_ = term_ != 0 && offered_;
   new_read_ = write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
 }
@@ -74,6 +86,7 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const
     return spans_shards || !leader_defers_ ? Kind::kRepeatable : Kind::kRead;
   }
   if (command.id == kPfcount) return Kind::kLogged;  // it may store the count
+  if (command.where == commands::Where::kForward) return leader_logs_publish_ ? Kind::kLogged : Kind::kUnrecorded;
   if (command.id == kExec) return state.exec_writes() ? Kind::kLogged : Kind::kRepeatable;
   if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
   // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.

@@ -9,6 +9,7 @@
 
 #include "server/commands/command.h"
 #include "server/proxy/client/connection_state.h"
+#include "server/proxy/legacy/dialect.h"
 
 namespace redraft::proxy {
 
@@ -29,8 +30,8 @@ class WriteSession {
   static constexpr std::size_t kInFlightMax = 2048;
 
   // ---- Beginning and ending
-  // Call it when the connection's state has been sent to a leader. `offered` is true if that leader knows sessions.
-  void connected(bool offered) { offered_ = needs_begin_ = offered; }
+  // Call it when the connection's state has been sent to a leader.
+  void connected(const Dialect& leader);
   // Call it when the leader has announced a new term or feature level.
   void renew() { needs_begin_ = offered_; }
   void set_wanted(bool wanted) {
@@ -66,6 +67,10 @@ class WriteSession {
   // With `confirms_all`, it confirms even a few short replies.
   [[nodiscard]] std::string take_preface(bool confirms_all = false);
 
+  // ---- With shards: whether the home shard may lack a message of this session. Each new leader is asked again.
+  void set_awaits_forwarding(bool awaits) { awaits_forwarding_ = awaits; }
+  [[nodiscard]] bool awaits_forwarding() const { return awaits_forwarding_; }
+
   // ---- A client that does not read. Its stored replies use the budget of all sessions, so the proxy reads and
   // confirms them, and sends no further write.
   void set_paused(bool paused) { paused_ = paused; }
@@ -79,6 +84,9 @@ class WriteSession {
   bool needs_begin_ = false;
   bool leader_renames_ = false;
   bool leader_defers_ = false;
+  bool leader_has_positions_ = false;
+  bool leader_logs_publish_ = false;
+  bool awaits_forwarding_ = false;
   bool paused_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one
   std::uint64_t connection_ = 0;

@@ -14,7 +14,8 @@ Dialect Dialect::of(std::string_view reply, const protocol::Attached& attached) 
           .has_sessions = attached.version >= protocol::Attached::kWithSessions,
           .restores_watches = attached.version >= protocol::Attached::kWithWatches,
           .marks_refusals = attached.version >= protocol::Attached::kOnLink,
-          .marks_only_redirects = attached.version >= protocol::Attached::kMarksOnlyRedirects};
+          .marks_only_redirects = attached.version >= protocol::Attached::kMarksOnlyRedirects,
+          .has_positions = attached.version >= protocol::Attached::kWithPositions};
 }
 
 // Older releases differ only by their text in a -CLUSTERDOWN about a slot, a shard or a whole group, which the next

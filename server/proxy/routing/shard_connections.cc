@@ -14,6 +14,7 @@ ShardConnections::ShardConnections(ProxiedConnection& own, Sockets& sockets, con
     : sockets_(sockets), routes_(routes) {
   peers_[kOwnShard].proxied = &own;
   spread_state(kOwnShard);
+  follows_all_shards_ = true;  // the cluster had one shard so far
 }
 
 ProxiedConnection& ShardConnections::connection(ShardId shard) {
@@ -21,7 +22,12 @@ ProxiedConnection& ShardConnections::connection(ShardId shard) {
   const ProxiedConnection& own = *peers_.at(kOwnShard).proxied;
   ProxiedConnection& added = sockets_.connect(shard);
   added.belong_to(own);
-  sync(shard, peers_.emplace(shard, Peer{&added}).first->second, own.state());
+  Peer& peer = peers_.emplace(shard, Peer{&added}).first->second;
+  sync(shard, peer, own.state());
+  if (follows_all_shards_ && subscriber_ && state(*subscriber_).needs_events_of_all_shards() && !added.open()) {
+    added.defer_state_since(peers_.at(*subscriber_).proxied->subscribed_ms());
+    forget_syncs(peer);
+  }
   return added;
 }
 
@@ -61,6 +67,7 @@ void ShardConnections::allow_parts_for(const RequestGroup* group) {
 }
 
 void ShardConnections::collect(Listener& listener) {
+  awaits_forwarding_ = false;
   for (auto& [shard, peer] : peers_) {
     for (ProxiedConnection::Output& output : std::exchange(peer.proxied->outputs(), {})) {
       if (output.kind == ProxiedConnection::Output::Kind::kRetryAs) {
@@ -76,13 +83,16 @@ void ShardConnections::collect(Listener& listener) {
     }
     const bool only_syncs = !peer.awaited.empty() && std::ranges::all_of(peer.awaited, &Awaited::is_sync);
     const bool takes_subscriptions = moves_subscriptions_ && shard == routes_.home();
-    if (only_syncs && !takes_subscriptions && peer.proxied->defer_state_if_silent()) {
-      for (const Awaited& awaited : std::exchange(peer.awaited, {})) syncs_pending_ -= awaited.replies;
-    }
+    if (only_syncs && !takes_subscriptions && peer.proxied->defer_state_if_silent()) forget_syncs(peer);
+    awaits_forwarding_ = awaits_forwarding_ || peer.proxied->awaits_forwarding();
     // The last request of a half-closed connection may have been misrouted, and can still go to another shard.
     const bool has_finished = peer.proxied->client().half_closed() && peer.awaited.empty();
     if (!failure_ && !has_finished) failure_ = peer.proxied->client().close_reason();
   }
+}
+
+void ShardConnections::forget_syncs(Peer& peer) {
+  for (const Awaited& awaited : std::exchange(peer.awaited, {})) syncs_pending_ -= awaited.replies;
 }
 
 void ShardConnections::take_reply(ShardId shard, Peer& peer, std::string reply, Listener& listener) {
@@ -112,6 +122,7 @@ void ShardConnections::spread_state(ShardId source) {
   for (auto& [shard, peer] : peers_) {
     if (shard != source) sync(shard, peer, wanted);
   }
+  follows_all_shards_ = peers_.size() > routes_.others().size();
 }
 
 void ShardConnections::sync(ShardId shard, Peer& peer, const ConnectionState& wanted) {
@@ -150,6 +161,7 @@ void ShardConnections::reset() {
     return peer.first != kOwnShard;
   });
   subscriber_.reset();
+  follows_all_shards_ = false;
 }
 
 void ShardConnections::follow_routes() {
@@ -163,9 +175,10 @@ void ShardConnections::follow_routes() {
     if (!is_needed) sockets_.disconnect(shard);
     return !is_needed;
   });
-  if (syncing() || peers_.size() > routes_.others().size()) return;
+  if (syncs_pending_ > 0 || peers_.size() > routes_.others().size()) return;
   if (!state(subscriber_.value_or(kOwnShard)).needs_events_of_all_shards()) return;
   for (const auto& [shard, leader] : routes_.others()) connection(shard);
+  follows_all_shards_ = true;
 }
 
 std::optional<ShardId> ShardConnections::shard_of_watches() const {

@@ -41,7 +41,8 @@ class ShardConnections {
   [[nodiscard]] const ConnectionState& state(ShardId shard) const { return peers_.at(shard).proxied->state(); }
   // Returns how many bytes of requests the connection has not passed to its socket yet.
   [[nodiscard]] std::size_t backlog(ShardId shard) const { return peers_.at(shard).proxied->unsent(); }
-  [[nodiscard]] bool syncing() const { return syncs_pending_ > 0; }
+  // Returns true while a shard lacks the client's state, or the home shard one of its messages.
+  [[nodiscard]] bool syncing() const { return syncs_pending_ > 0 || awaits_forwarding_; }
   void send(ShardId shard, RequestGroup& group, std::string_view requests, std::size_t count);
   // Tells a leader that has refused a misrouted request to accept requests again.
   void resume(ShardId shard);
@@ -87,6 +88,7 @@ class ShardConnections {
 
   void sync(ShardId shard, Peer& peer, const ConnectionState& wanted);
   void send_sync(Peer& peer, const std::vector<std::string>& requests);
+  void forget_syncs(Peer& peer);
   void continue_moving_subscriptions();
   void take_reply(ShardId shard, Peer& peer, std::string reply, Listener& listener);
   [[nodiscard]] bool is_wanted_message(std::string_view push) const;
@@ -97,7 +99,9 @@ class ShardConnections {
   // The shard that has all subscriptions. The others have only those that can match keyspace events.
   std::optional<ShardId> subscriber_;
   std::size_t syncs_pending_ = 0;
+  bool awaits_forwarding_ = false;
   bool moves_subscriptions_ = false;
+  bool follows_all_shards_ = false;  // the client gets the events of all shards that the routes have named so far
   std::optional<CloseReason> failure_;
 };
 

@@ -1,5 +1,7 @@
 #include "server/replica/clients/client_layer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -153,6 +155,9 @@ void ClientLayer::serve_while_loading() {
 void ClientLayer::push_events() {
   events_.publish_relayed();
   events_.detect_isolation();
+  events_.limit_backlog();
+  proxied_.subscribers().turn();
+  proxied_.publishers().turn();
   if (tracking_.any()) tracking_.broadcast();
   redis_replicas_.turn();
   rdb_saver_.turn();
@@ -279,12 +284,14 @@ void ClientLayer::state_replaced() {
   users_.adopt();
   events_.forget_tracked();
   events_.miss_messages();
+  proxied_.subscribers().state_replaced();
   end_blocked_in_doubt();
 }
 
 void ClientLayer::snapshot_over(const std::optional<Error>& error) {
   redis_replicas_.snapshot_done(error.has_value());
   rdb_saver_.snapshot_over(error);
+  proxied_.subscribers().snapshot_taken();
 }
 
 void ClientLayer::dumped(const BulkDone& done) {
@@ -335,6 +342,23 @@ void ClientLayer::slots_left(const store::SlotSet& slots) {
   slots_have_left_ = true;
   events_.forget_tracked();
   pubsub_.end_shard_channels([&](std::string_view name) { return slots.contains(store::slot_of(name)); });
+}
+
+bool ClientLayer::knows_receivers() const {
+  if (running_.session == kNoSession) return false;
+  if (!proxied_.awaits_subscribers()) return true;
+  const Session* const publisher = services_.sessions.find(running_.session);
+  return publisher != nullptr && !publisher->proxy.active;
+}
+
+void ClientLayer::forwarded_messages_lost(store::ShardId shard) {
+  if (!state_.replaying()) {
+    host_.log(LogLevel::kWarning, fmt::format("Shard {} has dropped pub/sub messages before they could be forwarded: "
+                                              "disconnecting the proxied subscribers so that they notice",
+                                              shard));
+  }
+  events_.backlog().add_lost(state_.applied().value);
+  proxied_.subscribers().close_all();
 }
 
 void ClientLayer::poisoned(Arguments arguments) {

@@ -113,7 +113,7 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
     return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left() ||
-           searches_.work_is_left() || identity_gate_.work_is_left();
+           searches_.work_is_left() || identity_gate_.work_is_left() || proxied_.work_is_left();
   }
 
   // ---- Called by node-local commands
@@ -162,7 +162,10 @@ class ClientLayer final : public GroupClients {
     lost_writes_.batch_lost(batch, outcome);
   }
   void log_script_inputs() override { script_inputs_.log_changes(); }
-  void term_began() override { restart_blocked(); }
+  void term_began() override {
+    restart_blocked();
+    proxied_.subscribers().term_began();
+  }
   void settings_changed() override;
   void caught_up() override;
   void state_replaced() override;
@@ -188,21 +191,23 @@ class ClientLayer final : public GroupClients {
   void poisoned(Arguments arguments) override;
   void redirect_to_slot(const Caller& caller, std::uint32_t slot, resp::Writer& reply) override;
   void slots_left(const store::SlotSet& slots) override;
+  [[nodiscard]] bool knows_receivers() const override;
+  void forwarded_messages_lost(store::ShardId shard) override;
 
   // commands::Surroundings
   resp::Writer* waiting_client(const Caller& caller) override { return blocked_.serve(caller); }
   void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db) override {
-    if (events_.any_enabled()) events_.notify(event, name, key, db);
+    if (events_.any_enabled()) events_.notify(event, name, key, db, Events::Cause::kLoggedWrite);
   }
   void count_expired_key() override { events_.count_expired_key(); }
   [[nodiscard]] bool wants_events() const override { return events_.any_enabled(); }
   [[nodiscard]] bool wants_event_fields() const override { return events_.wants_fields(); }
   void notify_fields(std::string_view name, std::string_view key, std::uint32_t db,
                      const commands::EventFields& fields) override {
-    events_.notify_fields(name, key, db, fields, &state_.breather());
+    events_.notify_fields(name, key, db, fields, Events::Cause::kLoggedWrite);
   }
-  std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded) override {
-    return events_.publish_applied(channel, message, sharded);
+  std::uint64_t deliver(std::string_view channel, std::string_view message, bool sharded, MessageRoute route) override {
+    return events_.publish_applied(channel, message, sharded, route);
   }
   std::uint64_t count_receivers(std::string_view channel, bool sharded) override {
     return events_.count_receivers(channel, sharded);
@@ -271,7 +276,7 @@ class ClientLayer final : public GroupClients {
   // Redis replicas, push messages and proxies
   RedisReplicas redis_replicas_{services_, actions_, closer_, commit_protocol_};
   Events events_{services_, running_, pubsub_, tracking_, closer_, redis_replicas_};
-  ProxiedClients proxied_{services_, commit_protocol_.network(), pushes_, events_, closer_, ready_};
+  ProxiedClients proxied_{services_, commit_protocol_.network(), pubsub_, pushes_, events_, closer_, ready_};
 
   // Checks and error replies
   Redirects redirects_;
@@ -302,8 +307,9 @@ class ClientLayer final : public GroupClients {
   BlockedClients blocked_{services_, proxied_, redirects_, proposer_, reply_order_};
   Dismissal dismissal_{services_, closer_, blocked_};
   LostWrites lost_writes_{services_, redirects_, proposer_, reply_order_};
-  AppliedReplies applied_replies_{services_, running_, pushes_,      tracking_,    monitors_,      redis_replicas_,
-                                  events_,   blocked_, idempotency_, reply_order_, proxy_sessions_};
+  AppliedReplies applied_replies_{services_,    running_,        pushes_,         tracking_,
+                                  monitors_,    redis_replicas_, events_,         blocked_,
+                                  idempotency_, reply_order_,    proxy_sessions_, proxied_.publishers()};
 
   // Dispatch
   LocalCommands local_commands_{services_, actions_, pushes_, closer_};

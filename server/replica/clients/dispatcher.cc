@@ -223,6 +223,9 @@ inline bool Dispatcher::pass_to_handler(Session& session, const Command& command
   if (session.transaction.open && command.is(commands::kNoMulti)) {
     return refusals_.refuse(session, &command, "ERR Command not allowed inside a transaction");
   }
+  if (command.where == commands::Where::kForward && session.proxy.link != nullptr) {
+    if (const Outcome consumed = dispatch_publish(session, command, arguments)) return *consumed;
+  }
   if (session.transaction.open && command.id != CommandId::kReset && command.id != CommandId::kQuit) {
     if (commands::scans_index(command.id) && handlers_.searches.hold_queued(session, arguments)) return false;
     return handlers_.transactions.queue(session, command, arguments);
@@ -233,6 +236,15 @@ inline bool Dispatcher::pass_to_handler(Session& session, const Command& command
     return handlers_.searches.dispatch(session, command, arguments);
   }
   return dispatch_data(session, command, arguments);
+}
+
+// Returns nothing if a proxied client's message is queued or relayed like that of any other client.
+Dispatcher::Outcome Dispatcher::dispatch_publish(Session& session, const Command& command, Arguments arguments) {
+  using enum ProxySessions::Publish;
+  const ProxySessions::Publish way = proxy_sessions_.admit_publish(session);
+  if (way == kHeld || way == kDeferred) return way == kDeferred;
+  if (way == kRelayed || session.transaction.open) return std::nullopt;
+  return handlers_.writes.propose(session, command.id, command, arguments);
 }
 
 bool Dispatcher::dispatch_client_once(Session& session, const Command& command, Arguments arguments) {

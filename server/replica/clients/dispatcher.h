@@ -68,6 +68,7 @@ class Dispatcher {
   Outcome check_id(Session& session, const commands::Command& command, Arguments arguments);
   Outcome route_by_keys(Session& session, const commands::Command& command, Arguments arguments);
   bool pass_to_handler(Session& session, const commands::Command& command, Arguments arguments);
+  Outcome dispatch_publish(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_client_once(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_data(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const;

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "server/commands/scripts.h"
 #include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/clients/keyspace_events.h"
@@ -18,18 +20,7 @@ constexpr std::size_t kRelayUnsentMax = std::size_t{64} << 20;
 // If more than this many bytes of messages from other nodes are waiting for delivery, this node cannot keep up. It then
 // drops the messages and disconnects its subscribers.
 constexpr std::size_t kRelayedMax = std::size_t{64} << 20;
-
-// It is not inlined, so that a write without notifications does not pay for its stack frame.
-[[gnu::noinline]] void publish_key_event(PubSub& pubsub, std::string_view name, std::string_view key, std::uint32_t db,
-                                         std::uint32_t bits) {
-  const std::string number = std::to_string(db);
-  if ((bits & event_bit('K')) != 0) {
-    pubsub.publish("__keyspace@" + number + "__:" + std::string(key), name, false);
-  }
-  if ((bits & event_bit('E')) != 0) {
-    pubsub.publish("__keyevent@" + number + "__:" + std::string(name), key, false);
-  }
-}
+constexpr std::size_t kEventChannelKept = 4096;
 
 }  // namespace
 
@@ -52,7 +43,7 @@ Events::Events(const ClientServices& services, const RunningCommand& running, Pu
 // ---- Publishing
 
 std::uint64_t Events::publish(std::string_view channel, std::string_view message, bool sharded) {
-  recent_channels_.published(channel, now_.monotonic_us);
+  missed_messages_.published(channel, now_.monotonic_us);
   relay_.send({sharded, channel, message}, [this](const std::string& header, const SharedBytes& bytes) {
     if (group_.raft() == nullptr) return;
     for (const raft::Member& member : group_.raft()->configuration().members()) {
@@ -60,20 +51,42 @@ std::uint64_t Events::publish(std::string_view channel, std::string_view message
       static_cast<void>(peers_.send_relay(member.id.value, header, bytes));
     }
   });
-  other_shards_->publish(channel, message, sharded, false);
+  other_shards_->publish({sharded, channel, message}, std::nullopt);
   return pubsub_.publish(channel, message, sharded);
 }
 
-std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded) {
-  if (group_.state().replaying()) return 0;
-  recent_channels_.published(channel, now_.monotonic_us);
-  other_shards_->publish(channel, message, sharded, true);
-  const std::uint64_t receivers = pubsub_.publish(channel, message, sharded);
+std::uint64_t Events::publish_applied(std::string_view channel, std::string_view message, bool sharded,
+                                      MessageRoute route) {
+  const bool is_from_shard = route == MessageRoute::kFromOtherShard;
+  if (!group_.state().replaying()) {
+    missed_messages_.published(channel, now_.monotonic_us);
+    if (!is_from_shard) other_shards_->publish({sharded, channel, message}, route);
+  }
+  const std::uint64_t receivers =
+      publish_logged({.sharded = sharded, .channel = channel, .text = message}, false,
+                     is_from_shard ? PubSub::Audience::kWithCursor : PubSub::Audience::kAll);
   return receivers + receivers_at_home(channel, sharded);
 }
 
+// A replayed message reaches only the subscribers whose cursors prove that they lack it (pitfall G5).
+std::uint64_t Events::publish_logged(LoggedMessage message, bool is_event, PubSub::Audience audience) {
+  const StateMachine& state = group_.state();
+  message.position.index = state.applied().value;
+  message.clock_ms = state.store()->clock_ms();
+  backlog_.add(message, is_event);
+  return pubsub_.publish(message, state.replaying() ? PubSub::Audience::kWithCursor : audience);
+}
+
+// An outbox holds messages that no subscriber has had the chance to get, so a small backlog does not limit it.
+void Events::limit_backlog() {
+  const MachineMemory& machine = group_.machine_memory();
+  const std::uint64_t affordable = std::max(machine.queue_bytes(), machine.budget() / 8);
+  backlog_.set_limit(std::min(settings_.values().pubsub_backlog_bytes, affordable));
+  group_.state().outbox().set_limit(std::max<std::uint64_t>(backlog_.limit(), machine.buffer_bytes()));
+}
+
 std::uint64_t Events::count_receivers(std::string_view channel, bool sharded) {
-  return group_.state().replaying() ? 0 : pubsub_.receivers(channel, sharded) + receivers_at_home(channel, sharded);
+  return pubsub_.receivers(channel, sharded) + receivers_at_home(channel, sharded);
 }
 
 std::uint64_t Events::receivers_at_home(std::string_view channel, bool sharded) const {
@@ -106,8 +119,8 @@ void Events::disconnect_direct_subscribers() {
   });
 }
 
-void Events::keep_relayed(const Relay::Message& message) {
-  recent_channels_.published(message.channel, now_.monotonic_us);
+void Events::keep_relayed(const Relay::Message& message, PubSub::Audience audience) {
+  missed_messages_.published(message.channel, now_.monotonic_us);
   if (!pubsub_.any()) return;
   if (relayed_memory_ > kRelayedMax) {
     host_.log(LogLevel::kNotice, fmt::format("More than {} MB of pub/sub messages from other nodes are waiting for "
@@ -115,7 +128,7 @@ void Events::keep_relayed(const Relay::Message& message) {
                                              kRelayedMax >> 20));
     return miss_messages();
   }
-  relayed_.push_back({message.sharded, std::string(message.channel), std::string(message.text)});
+  relayed_.push_back({audience, message.sharded, std::string(message.channel), std::string(message.text)});
   relayed_memory_ += relayed_.back().memory();
 }
 
@@ -126,17 +139,17 @@ void Events::publish_relayed() {
     const Relayed message = std::move(relayed_.front());
     relayed_.pop_front();
     relayed_memory_ -= message.memory();
-    pubsub_.publish(message.channel, message.text, message.sharded);
+    pubsub_.publish(message.channel, message.text, message.sharded, message.audience);
   } while (!relayed_.empty() && !slice.over());
 }
 
 void Events::miss_messages() {
-  recent_channels_.dropped(now_.monotonic_us);
+  missed_messages_.dropped(now_.monotonic_us);
   relayed_.clear();
   relayed_memory_ = 0;
   if (!pubsub_.any()) return;
   sessions_.for_each([this](Session& session) {
-    if (session.subscribed() && !session.closing) closer_.close_after_replies(session);
+    if (session.subscribed() && !session.closing && !has_guarantee(session)) closer_.close_after_replies(session);
   });
 }
 
@@ -174,11 +187,13 @@ void Events::detect_isolation() {
 
 // The store always reports expired keys. It reports changes and misses only while a client or setting needs them.
 void Events::attach_store() {
+  backlog_.reset(group_.state().applied().value);
+  limit_backlog();
   group_.state().store()->on_expired([this](std::uint32_t db, std::string_view name) {
     ++statistics_.expired_keys;
     if (commands::Effects* const effects = redis_replicas_.effects()) effects->expired(db, name);
     if (tracking_.any()) tracking_.changed(name, 0);
-    if (!group_.expires_quietly()) notify(commands::Event::kExpired, "expired", name, db);
+    if (!group_.expires_quietly()) notify(commands::Event::kExpired, "expired", name, db, Cause::kThisNode);
   });
   group_.state().store()->on_fields_expired([this](std::uint32_t db, std::string_view name,
                                                    std::span<const std::string> fields,
@@ -188,11 +203,11 @@ void Events::attach_store() {
     if (tracking_.any()) tracking_.changed(name, 0);
     if (group_.expires_quietly()) return;
     if (report.raises_hexpired()) {
-      notify(commands::Event::kHash, "hexpired", name, db);
+      notify(commands::Event::kHash, "hexpired", name, db, Cause::kThisNode);
       if (wants_fields_ && !fields.empty())
-        notify_fields("hexpired", name, db, {fields.begin(), fields.end()}, nullptr);
+        notify_fields("hexpired", name, db, {fields.begin(), fields.end()}, Cause::kThisNode);
     }
-    if (report.raises_del()) notify(commands::Event::kGeneric, "del", name, db);
+    if (report.raises_del()) notify(commands::Event::kGeneric, "del", name, db, Cause::kThisNode);
   });
   observe_keys();
 }
@@ -205,20 +220,34 @@ void Events::observe_keys() {
   group_.state().store()->observe_misses((event_bits_ & event_bit(commands::Event::kMissed)) != 0 ? this : nullptr);
 }
 
-// Every write checks `any_enabled` first. Inlined there, this function would cost it a stack frame.
-[[gnu::noinline]] void Events::notify(commands::Event event, std::string_view name, std::string_view key,
-                                      std::uint32_t db) {
-  if ((event_bits_ & event_bit(event)) == 0 || group_.state().replaying()) return;
-  recent_channels_.keyspace_event(now_.monotonic_us);
-  if (pubsub_.any()) publish_key_event(pubsub_, name, key, db, event_bits_);
+void Events::publish_event(std::string_view channel, std::string_view text, Cause cause) {
+  if (cause == Cause::kLoggedWrite) {
+    publish_logged({.channel = channel, .text = text}, true, PubSub::Audience::kAll);
+  } else if (!group_.state().replaying()) {
+    pubsub_.publish(channel, text, false);
+  }
 }
 
-// The channels and payloads are described at redis.io/docs/latest/develop/pubsub/subkeyspace-notifications.
+// Every write checks `any_enabled` first. Inlined there, this function would cost it a stack frame.
+[[gnu::noinline]] void Events::notify(commands::Event event, std::string_view name, std::string_view key,
+                                      std::uint32_t db, Cause cause) {
+  if ((event_bits_ & event_bit(event)) == 0) return;
+  if (!group_.state().replaying()) missed_messages_.keyspace_event(now_.monotonic_us);
+  const auto publish_on = [&](std::string_view prefix, std::string_view suffix, std::string_view text) {
+    std::string channel = std::move(event_channel_);
+    publish_event(channel.assign(prefix).append(std::to_string(db)).append("__:").append(suffix), text, cause);
+    if (channel.size() <= kEventChannelKept) event_channel_ = std::move(channel);
+  };
+  if ((event_bits_ & event_bit('K')) != 0) publish_on("__keyspace@", key, name);
+  if ((event_bits_ & event_bit('E')) != 0) publish_on("__keyevent@", name, key);
+}
+
+// The channels and payloads are described at redis.io/docs/latest/develop/pubsub/subkeyspace-notifications. The store
+// may not yield while it frees expired fields.
 void Events::notify_fields(std::string_view name, std::string_view key, std::uint32_t db,
-                           const commands::EventFields& fields, store::Breather* breather) {
-  if (!pubsub_.any() || group_.state().replaying()) return;
+                           const commands::EventFields& fields, Cause cause) {
   const auto enabled = [this](std::string_view letters) { return (event_bits_ & event_bits(letters)) != 0; };
-  store::Steps steps(breather);
+  store::Steps steps(cause == Cause::kLoggedWrite ? &group_.state().breather() : nullptr);
   std::string list;
   if (enabled("STV")) {
     for (const std::string_view field : fields) {
@@ -227,24 +256,24 @@ void Events::notify_fields(std::string_view name, std::string_view key, std::uin
     }
   }
   if (enabled("S")) {
-    pubsub_.publish(fmt::format("__subkeyspace@{}__:{}", db, key), fmt::format("{}|{}", name, list), false);
+    publish_event(fmt::format("__subkeyspace@{}__:{}", db, key), fmt::format("{}|{}", name, list), cause);
   }
   if (enabled("T")) {
-    pubsub_.publish(fmt::format("__subkeyevent@{}__:{}", db, name), fmt::format("{}:{}|{}", key.size(), key, list),
-                    false);
+    publish_event(fmt::format("__subkeyevent@{}__:{}", db, name), fmt::format("{}:{}|{}", key.size(), key, list),
+                  cause);
   }
   // A newline separates the key from the field, so a key that contains one would be ambiguous.
   if (enabled("I") && key.find('\n') == std::string_view::npos) {
     for (const std::string_view field : fields) {
-      pubsub_.publish(fmt::format("__subkeyspaceitem@{}__:{}\n{}", db, key, field), name, false);
+      publish_event(fmt::format("__subkeyspaceitem@{}__:{}\n{}", db, key, field), name, cause);
       steps.step(key.size() + field.size());
     }
   }
-  if (enabled("V")) pubsub_.publish(fmt::format("__subkeyspaceevent@{}__:{}|{}", db, name, key), list, false);
+  if (enabled("V")) publish_event(fmt::format("__subkeyspaceevent@{}__:{}|{}", db, name, key), list, cause);
 }
 
 void Events::key_missed(std::uint32_t db, std::string_view name) {
-  notify(commands::Event::kMissed, "keymiss", name, db);
+  notify(commands::Event::kMissed, "keymiss", name, db, Cause::kThisNode);
 }
 
 // ---- Tracking

@@ -16,8 +16,9 @@
 #include "server/replica/session.h"
 #include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
+#include "server/replica/subscribers/legacy/missed_messages.h"
+#include "server/replica/subscribers/message_backlog.h"
 #include "server/replica/subscribers/pubsub.h"
-#include "server/replica/subscribers/recent_channels.h"
 #include "server/replica/subscribers/tracking.h"
 
 namespace redraft::replica {
@@ -26,7 +27,8 @@ class OtherShards;
 
 // Sends push messages to this node's clients about events on any node: published messages, keyspace events and
 // invalidations of client-side caches (redis-semantics, "Pub/sub, keyspace events, tracking"). If this node may have
-// missed an event, it disconnects its subscribers or tells tracking clients to drop their caches.
+// missed an event, it tells tracking clients to drop their caches, and disconnects the subscribers that have no
+// guarantee (`has_guarantee`).
 class Events final : public store::Observer {
  public:
   Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
@@ -40,28 +42,40 @@ class Events final : public store::Observer {
   std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded);
   // Publishes a message from an applied log entry. Every node applies the entry, so each delivers the message only to
   // its own subscribers.
-  std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded);
+  std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded, MessageRoute route);
   // Returns what `publish_applied` would return, without sending anything.
   [[nodiscard]] std::uint64_t count_receivers(std::string_view channel, bool sharded);
   void relay_ready(std::uint64_t node);
   // Queues a message that another node has published. The frame may arrive while a command yields to Raft, when nothing
   // may be sent to clients. `publish_relayed` delivers the queue, for one time slice per event loop iteration.
   void relay_frame(std::uint64_t from, std::uint64_t boot, SharedBytes frame);
-  void keep_relayed(const Relay::Message& message);
+  void keep_relayed(const Relay::Message& message, PubSub::Audience audience = PubSub::Audience::kAll);
   void publish_relayed();
   [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
 
-  [[nodiscard]] const RecentChannels& recent_channels() const { return recent_channels_; }
+  // Returns true if the messages of proxied clients go through the log.
+  [[nodiscard]] bool logs_messages() const {
+    return settings_.values().logs_publish && group_.supports(Feature::kLoggedMessages);
+  }
+  // Returns true if the client gets every such message, and may miss relayed ones without being told.
+  [[nodiscard]] bool has_guarantee(const Session& session) const {
+    return session.proxy.cursor() != nullptr && logs_messages();
+  }
+  [[nodiscard]] MessageBacklog& backlog() { return backlog_; }
+  // Follows pubsub-backlog-size and the free memory. Call it in each event loop iteration.
+  void limit_backlog();
+  [[nodiscard]] MissedMessages& missed_messages() { return missed_messages_; }
 
+  // Whether every node raises an event at the same place in the log, or each node when it notices the cause.
+  enum class Cause : std::uint8_t { kLoggedWrite, kThisNode };
   // Publishes a keyspace event, if notify-keyspace-events enables its class.
-  void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db);
+  void notify(commands::Event event, std::string_view name, std::string_view key, std::uint32_t db, Cause cause);
   [[nodiscard]] bool any_enabled() const { return event_bits_ != 0; }
   [[nodiscard]] bool wants_fields() const { return wants_fields_; }
   void count_expired_key() { ++statistics_.expired_keys; }
   // Publishes a hash event on the subkey channels that notify-keyspace-events enables. Requires `wants_fields`.
-  // `breather` is nullptr where the caller may not yield.
   void notify_fields(std::string_view name, std::string_view key, std::uint32_t db, const commands::EventFields& fields,
-                     store::Breather* breather);
+                     Cause cause);
   // Registers this object's callbacks with the store. Call it at startup and whenever the store has been replaced.
   void attach_store();
   // Tells the store whether to report key changes and key misses. Call it when notify-keyspace-events changes, or when
@@ -85,8 +99,8 @@ class Events final : public store::Observer {
   // Tells all tracking clients to drop their caches. Called when this node has missed key changes, or may miss them
   // from now on.
   void forget_tracked();
-  // Disconnects all subscribers, because this node may have missed published messages. The disconnect tells them of the
-  // gap, and they subscribe again.
+  // Disconnects the subscribers without a guarantee, because this node may have missed published messages. The
+  // disconnect tells them of the gap, and they subscribe again.
   void miss_messages();
   // Called when a node has restarted whose last messages may be lost.
   void disconnect_direct_subscribers();
@@ -98,7 +112,10 @@ class Events final : public store::Observer {
  private:
   // Returns the subscribers at the home shard that count for the running transaction of a proxied client.
   [[nodiscard]] std::uint64_t receivers_at_home(std::string_view channel, bool sharded) const;
+  std::uint64_t publish_logged(LoggedMessage message, bool is_event, PubSub::Audience audience);
+  void publish_event(std::string_view channel, std::string_view text, Cause cause);
   struct Relayed {
+    PubSub::Audience audience;
     bool sharded;
     std::string channel;
     std::string text;
@@ -122,7 +139,9 @@ class Events final : public store::Observer {
   RedisReplicas& redis_replicas_;
   OtherShards* other_shards_ = nullptr;  // set before the node starts
   Relay relay_;
-  RecentChannels recent_channels_;
+  MessageBacklog backlog_;
+  MissedMessages missed_messages_;
+  std::string event_channel_;  // keeps its buffer from one event to the next
   std::deque<Relayed> relayed_;
   std::size_t relayed_memory_ = 0;
   // The event classes that notify-keyspace-events enables, as a bit mask.

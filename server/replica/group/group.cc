@@ -143,7 +143,7 @@ std::uint8_t Group::feature_level() const {
 // slice of the deleted values. If keys are due but no pending entry would advance the applied clock, the leader
 // proposes an empty entry.
 void Group::expire() {
-  const bool active = active_expire_ && !pause_holds_expiry();
+  const bool active = expires_actively();
   const std::uint64_t keys_before = statistics_.expired_keys;
   const std::uint64_t fields_before = statistics_.expired_fields;
   const std::uint64_t begin_ns = host_.measure_ns();

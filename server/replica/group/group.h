@@ -264,6 +264,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool expiry_lags() const { return more_is_due_ || !active_expire_; }
   // As in Redis, a leader frees no expired keys during CLIENT PAUSE, so that its Redis replicas can catch up.
   [[nodiscard]] bool pause_holds_expiry() const { return memory_.writes_paused() && leading(); }
+  [[nodiscard]] bool expires_actively() const { return active_expire_ && !pause_holds_expiry(); }
   void set_active_expire(bool on) { active_expire_ = on; }
   // Returns true until the keys that had already expired at startup are freed. Their expiry sends no notifications.
   [[nodiscard]] bool expires_quietly() const { return expiry_is_quiet_; }

@@ -173,6 +173,7 @@ void Info::memory() {
   number("mem_not_counted_for_evict", used - std::min(used, view_.dataset_memory));
   number("mem_replication_backlog", view_.log_memory);
   number("mem_total_replication_buffers", view_.log_memory);
+  number("mem_pubsub_backlog", view_.message_memory);
   zeros({"mem_clients_slaves"});
   number("mem_clients_normal", view_.clients.memory);
   zeros({"mem_cluster_links", "mem_aof_buffer"});

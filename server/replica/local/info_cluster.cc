@@ -48,7 +48,7 @@ std::string weak_settings(LocalContext& context, bool only_unconfigured) {
   std::string list;
   for (const std::string_view name :
        {"appendfsync", "min-replicas-to-write", "min-replicas-max-lag", "read-mode", "maxmemory-policy", "import-mode",
-        "proxy-pipeline-order", "proxy-retry-writes", "audit-interval"}) {
+        "proxy-pipeline-order", "proxy-retry-writes", "proxy-publish", "audit-interval"}) {
     if (!weakens_guarantee(context, name)) continue;
     if (only_unconfigured && !is_less_durable_than_configured(context, name)) continue;
     list.append(list.empty() ? "" : ",").append(name).append("=").append(setting_text(context, name));

@@ -168,6 +168,7 @@ struct NodeView {
   std::uint64_t used_memory = 0;             // all that this node accounts for
   std::uint64_t dataset_memory = 0;          // the store
   std::uint64_t log_memory = 0;              // entries held in memory
+  std::uint64_t message_memory = 0;          // the pub/sub backlog, and the messages for the home shard
   std::uint64_t waiting_keys = 0;            // distinct keys that a client waits for
   std::uint64_t keys_awaited_by_groups = 0;  // those of XREADGROUP, which is unblocked when its key is deleted
   std::uint64_t scripts = 0;                 // what EVALSHA knows

@@ -262,6 +262,7 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.dataset_memory = node_.group().state().store()->used_memory();
   view.pending_free_objects = node_.group().state().store()->garbage();
   view.log_memory = node_.group().raft() == nullptr ? 0 : node_.group().raft()->log().cached_bytes();
+  view.message_memory = node_.clients().events().backlog().bytes() + node_.group().state().outbox().bytes();
   Searches& searches = node_.clients().searches();
   view.search = {searches.indexes().count(), searches.indexes().incomplete_count(), searches.indexes().memory(),
                  searches.cursors().count(), searches.cursors().memory(),           searches.scans().rebuilding()};
@@ -276,7 +277,7 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.search.graph_insertions = graphs.insertions;
   view.search.graph_searches = graphs.searches;
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
-                     view.search.cursor_memory;
+                     view.search.cursor_memory + view.message_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();
   view.keys_awaited_by_groups = count_keys_awaited_by_groups(node_.group().state().store()->waiters());
   const store::Scripts& scripts = node_.group().state().store()->scripts();

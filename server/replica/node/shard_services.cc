@@ -26,6 +26,9 @@ constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
 constexpr std::string_view kChannelMark = "\001redraft-channel:";
 constexpr char kMarkedShardChannel = 's';
 constexpr char kMarkedPlainChannel = 'p';  // only for one whose own name begins with the mark
+// The same for a message that also goes through the home shard's log.
+constexpr char kForwardedShardChannel = 'S';
+constexpr char kForwardedPlainChannel = 'P';
 
 // A transaction that publishes waits this long for the home shard's count, and does not ask again during the pause.
 constexpr std::uint64_t kReceiverCountWait_us = 500'000;
@@ -56,7 +59,8 @@ ShardServices::ShardServices(Node& node)
       job_commands_(calls_, node.clients(), node.control_plane()),
       catalog_(calls_, node.host(), node.cluster()),
       searches_(node.clients().searches()),
-      index_changes_(calls_, node.commit_protocol()) {
+      index_changes_(calls_, node.commit_protocol()),
+      forwarder_(calls_, node.settings()) {
   searches_.reach_other_shards(calls_);
   node.shard_network().listen(ShardChannel::kPublish,
                               [this](ShardId, std::string_view batch) { publisher_.receive_from_shard(batch); });
@@ -92,6 +96,7 @@ void ShardServices::turn() {
   node_.commit_protocol().pause_moves(remote_scans_.pauses_moves());
   index_changes_.turn();
   searches_.gather();
+  forwarder_.turn();
   const raft::Raft* const raft = node_.group().raft();
   if (several() && !std::exchange(settings_checked_, true)) check_settings();
   starting_ = starting_ && node_.group().state().applied() < node_.group().state().log_end();
@@ -193,14 +198,17 @@ void ShardServices::admin_entry_applied(const Caller& origin, std::string_view r
 
 // ---- PUBLISH
 
-void ShardServices::publish(std::string_view channel, std::string_view message, bool sharded, bool applied) {
-  // Of all the members that apply an entry, the one that proposed it forwards its messages.
-  if (!several() || (applied && node_.group().state().applied_term().value != led_term_)) return;
-  if (!sharded && !channel.starts_with(kChannelMark)) return publisher_.publish(channel, message);
+void ShardServices::publish(const Relay::Message& message, std::optional<MessageRoute> route) {
+  // Of all the members that apply an entry, the one that proposed it relays its messages.
+  if (!several() || (route && node_.group().state().applied_term().value != led_term_)) return;
+  const auto& [sharded, channel, text] = message;
+  const bool is_forwarded = route == MessageRoute::kToHomeShard;
+  if (!sharded && !is_forwarded && !channel.starts_with(kChannelMark)) return publisher_.publish(channel, text);
   // Proxied clients subscribe to shard channels at the home shard, and publish on them from any shard.
   if (sharded && !all_shards_have(Feature::kHomeShardChannels)) return;
-  const char kind = sharded ? kMarkedShardChannel : kMarkedPlainChannel;
-  publisher_.publish(fmt::format("{}{}{}", kChannelMark, kind, channel), message);
+  const char kind = is_forwarded ? (sharded ? kForwardedShardChannel : kForwardedPlainChannel)
+                                 : (sharded ? kMarkedShardChannel : kMarkedPlainChannel);
+  publisher_.publish(fmt::format("{}{}{}", kChannelMark, kind, channel), text);
 }
 
 bool ShardServices::count_home_receivers(std::string_view channel, bool sharded,
@@ -302,12 +310,15 @@ void ShardServices::send_to_shard(ShardId shard, std::string_view batch) {
 }
 
 void ShardServices::deliver(std::string_view channel, std::string_view text) {
-  bool sharded = false;
+  char kind = kMarkedPlainChannel;
   if (channel.size() > kChannelMark.size() && channel.starts_with(kChannelMark)) {
-    sharded = channel[kChannelMark.size()] == kMarkedShardChannel;
+    kind = channel[kChannelMark.size()];
     channel.remove_prefix(kChannelMark.size() + 1);
   }
-  node_.clients().events().keep_relayed({sharded, channel, text});
+  const bool is_in_own_log = (kind == kForwardedShardChannel || kind == kForwardedPlainChannel) &&
+                             calls_.shard().self == calls_.network().home();
+  node_.clients().events().keep_relayed({kind == kMarkedShardChannel || kind == kForwardedShardChannel, channel, text},
+                                        is_in_own_log ? PubSub::Audience::kWithoutCursor : PubSub::Audience::kAll);
 }
 
 void ShardServices::missed(ShardId shard) {

@@ -14,6 +14,7 @@
 #include "server/replica/shards/moves/job_service.h"
 #include "server/replica/shards/services/catalog_service.h"
 #include "server/replica/shards/services/index_changes.h"
+#include "server/replica/shards/services/message_forwarder.h"
 #include "server/replica/shards/services/remote_scans.h"
 #include "server/replica/shards/services/shard_publisher.h"
 
@@ -45,7 +46,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   bool change_catalog(std::span<const UserChange> changes, std::function<void(std::string_view reply)> finish) override;
   void change_indexes(Session& session, std::span<const std::string_view> command) override;
   void admin_entry_applied(const Caller& origin, std::string_view reply) override;
-  void publish(std::string_view channel, std::string_view message, bool sharded, bool applied) override;
+  void publish(const Relay::Message& message, std::optional<MessageRoute> route) override;
   bool count_home_receivers(std::string_view channel, bool sharded,
                             std::function<void(std::uint64_t count)> finish) override;
   bool copy_home_subscribers(std::function<void()> finish) override;
@@ -90,6 +91,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   RemoteScans remote_scans_{calls_, searches_.scans()};
   IndexChanges index_changes_;
   LeaderSpread spread_{node_};
+  MessageForwarder forwarder_;
   ShardPublisher publisher_{*this};
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard
   bool starting_ = true;  // entries that were in the log at startup remain to be applied

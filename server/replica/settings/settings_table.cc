@@ -56,6 +56,9 @@ template <auto Member>
 void take_text(Values& values, std::string_view text) {
   values.*Member = std::string(text);
 }
+void take_proxy_publish(Values& values, std::string_view text) {
+  values.logs_publish = text == "log";
+}
 void take_bind(Values& values, std::string_view text) {
   values.bind.clear();
   while (!text.empty()) {
@@ -478,6 +481,8 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("tls-proxy-port", kOurs | kAtStart, "0", 0, 65535), text("proxy-unixsocket", kOurs | kAtStart),
     choice("proxy-pipeline-order", kOurs, "all", "all shard"),
     flag("proxy-retry-writes", kOurs, true),
+    choice("proxy-publish", kOurs, "log", "log relay", take_proxy_publish),
+    memory("pubsub-backlog-size", kOurs, "33554432", 0, kLongMax, {}, take_number<&Values::pubsub_backlog_bytes>),
     text("proxy-secret", kOurs | kAtStart | kSecret),
     special("nodes", Type::kWords, kOurs | kAtStart | kMulti | Directive::kHidden, ""),
     flag("http-show-arguments", kOurs | kAtStart, false),

@@ -135,6 +135,8 @@ struct Values {
   std::uint64_t acllog_max_len = 128;
   std::string keyspace_events;  // notify-keyspace-events
   std::uint64_t tracking_table_max_keys = 1000000;
+  bool logs_publish = true;  // proxy-publish is log
+  std::uint64_t pubsub_backlog_bytes = 33554432;
 
   // Tuning of eviction. maxmemory and maxmemory-policy are not here, because they are replicated state.
   std::uint32_t maxmemory_samples = 5;

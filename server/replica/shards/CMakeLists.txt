@@ -13,6 +13,6 @@ add_library(shards
   commit/lock_checks.cc commit/whole_shards.cc
   moves/job_service.cc moves/large_values.cc moves/rebalance_plan.cc moves/rebalancer.cc
   moves/slot_copy.cc moves/slot_mover.cc moves/stream_copy.cc moves/value_copy.cc
-  services/catalog_service.cc services/index_changes.cc services/remote_scans.cc
+  services/catalog_service.cc services/index_changes.cc services/message_forwarder.cc services/remote_scans.cc
   services/shard_publisher.cc services/shard_scans.cc)
 target_link_libraries(shards PUBLIC shard_map PRIVATE fmt::fmt)

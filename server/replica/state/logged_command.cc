@@ -77,6 +77,8 @@ std::string_view logged_name(CommandId id) {
       return "(proxy session)";
     case CommandId::kScriptInputs:
       return "(script inputs)";
+    case CommandId::kShardMessages:
+      return "(forwarded messages)";
     case CommandId::kEvict:
       return "(eviction)";
     case CommandId::kUnblockWaiter:

@@ -12,6 +12,7 @@
 #include "server/commands/context.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/once.h"
+#include "server/replica/state/shards/message_outbox.h"
 #include "server/store/idempotency_table.h"
 #include "server/store/session_table.h"
 #include "server/store/slot_set.h"
@@ -57,6 +58,13 @@ struct Ran {
   [[nodiscard]] bool stores_reply() const { return id || request; }
 };
 
+// How a message of an applied command reaches the proxied subscribers, which are at the home shard.
+enum class MessageRoute : std::uint8_t {
+  kDirect,          // this is the home shard, or the message is only relayed there
+  kToHomeShard,     // it has entered the MessageOutbox
+  kFromOtherShard,  // it comes from another shard's outbox; the other subscribers get that shard's relayed copy
+};
+
 // Receives the replies of applied commands and notifications of their effects. The state machine does not know which
 // clients are connected to this node; the implementation of this interface does. All calls come from
 // `StateMachine::apply`, except that reads also call the Surroundings methods and those about transactions.
@@ -72,8 +80,23 @@ class Replies : public commands::Surroundings {
   // Runs a queued command that only the client's own node executes (Where::kLocal).
   virtual void run_on_node(const commands::Command& command, std::span<const std::string_view> arguments,
                            resp::Writer& reply) = 0;
-  // Returns what `publish_applied` would return, without sending anything.
+  // The outbox is replicated state, so it gets the messages whichever class implements this interface.
+  void use_outbox(MessageOutbox& outbox) { outbox_ = &outbox; }
+  std::uint64_t publish_applied(std::string_view channel, std::string_view message, bool sharded) final {
+    const bool is_forwarded = outbox_->add(channel, message, sharded);
+    return deliver(channel, message, sharded, is_forwarded ? MessageRoute::kToHomeShard : MessageRoute::kDirect);
+  }
+  // Sends a message to this node's subscribers, and returns their number.
+  virtual std::uint64_t deliver(std::string_view /*channel*/, std::string_view /*message*/, bool /*sharded*/,
+                                MessageRoute /*route*/) {
+    return 0;
+  }
+  // Returns what `deliver` would return, without sending anything.
   virtual std::uint64_t count_receivers(std::string_view /*channel*/, bool /*sharded*/) { return 0; }
+  // Returns false if the command's client, or some of the subscribers that it can see, may be at another node.
+  [[nodiscard]] virtual bool knows_receivers() const { return true; }
+  // That shard's outbox has dropped messages before they arrived here.
+  virtual void forwarded_messages_lost(store::ShardId /*shard*/) {}
   // The user no longer has permission to run the command. `where` is the context for ACL LOG.
   virtual void denied(std::uint32_t db, const commands::Command& command, std::span<const std::string_view> arguments,
                       std::string_view where) = 0;
@@ -92,6 +115,9 @@ class Replies : public commands::Surroundings {
   virtual void slots_left(const store::SlotSet& /*slots*/) {}
   // DEBUG POISON is being applied, with these arguments. Returns only if this node survives it.
   virtual void poisoned(std::span<const std::string_view> /*arguments*/) {}
+
+ private:
+  MessageOutbox* outbox_ = nullptr;
 };
 
 }  // namespace redraft::replica

@@ -94,6 +94,8 @@ std::unique_ptr<store::Store> StateMachine::become(std::unique_ptr<store::Store>
   adopt_dispute();
   memory_budget_.load(*store_);
   skipped_.load(*store_);
+  outbox_.attach(store_->shards());
+  replies_.use_outbox(outbox_);
   record_->end_entry(applied.value);
   return before;
 }
@@ -204,12 +206,23 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
   context.applying = true;
   switch (command.header.id) {
     case CommandId::kShardStep:
+      outbox_.begin_command(/*is_from_proxy=*/true);  // a part does not say where its client is
       shard_entries_.apply_step(context);
       break;
     case CommandId::kShardCommit:
       adopt_protocol(command.header, reply);
       context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
+      outbox_.begin_command(context.sees_all_shards);
       shard_entries_.apply_commit(context, ran);
+      break;
+    case CommandId::kShardMessages:
+      outbox_.apply(context, replies_);
+      break;
+    case CommandId::kPublish:
+    case CommandId::kSpublish:  // only a proxied client's is logged, and its shard channels belong to no slot
+      context.sees_all_shards = true;
+      outbox_.begin_command(/*is_from_proxy=*/true);
+      execute_for_client(context, command.header.id, ran);
       break;
     case CommandId::kUnblockWaiter:
       commands::unblock_waiter_command(context);
@@ -272,6 +285,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
     default:
       if (store_->shards().active()) {
         context.sees_all_shards = (command.header.details[0] & kSeesAllShards) != 0;
+        outbox_.begin_command(context.sees_all_shards);
         if (!shard_entries_.admit(context, command.header.id)) {
           ran.refused = ran.is_misplaced = true;
           break;
@@ -294,7 +308,8 @@ void StateMachine::run_unchecked(commands::Context& context, CommandId id, Ran& 
 // Executes a client's command, if its user has permission at this point in the log.
 void StateMachine::execute_for_client(commands::Context& context, CommandId id, Ran& ran) {
   context.command = commands::find_command(id);
-  ensure(context.command != nullptr && context.command->handler != nullptr,
+  const bool publishes = id == CommandId::kPublish || id == CommandId::kSpublish;
+  ensure(context.command != nullptr && (context.command->handler != nullptr || publishes),
          "every command in the log is known to every node that applies it");
   if (is_read_only(*context.command)) {
     ran.refused = true;
@@ -307,6 +322,7 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
       return context.reply.error(why);
     }
   }
+  if (publishes) return publish(context, *context.command, context.arguments);
   if (!commands::is_open_ended(*context.command) && !commands::may_return_values(*context.command, context.arguments) &&
       !memory_budget_.refunds_ordinary_writes()) {
     commands::execute(context);
@@ -315,6 +331,20 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
   }
   ran.waits = context.blocked;
   ran.timeout_ms = context.block_timeout_ms;
+}
+
+// The reply counts this node's subscribers. A node that may not have them all also uses the counts that the leader has
+// logged for scripts. Its reply reaches the client after a failover.
+void StateMachine::publish(commands::Context& context, const Command& command, Arguments arguments) {
+  const bool sharded = command.id == CommandId::kSpublish;
+  // An UndoLog holds the message back while the transaction can be undone.
+  const bool may_defer = &context.surroundings != &replies_;
+  std::uint64_t receivers = context.surroundings.publish_applied(arguments[1], arguments[2], sharded);
+  if (may_defer) receivers = replies_.count_receivers(arguments[1], sharded);
+  if (!replies_.knows_receivers()) {
+    receivers = std::max(receivers, commands::count_receivers(context, arguments[1], sharded));
+  }
+  context.reply.integer(static_cast<std::int64_t>(receivers));
 }
 
 std::string StateMachine::refusal(std::uint32_t user, std::uint32_t db, const Command& command,

@@ -121,6 +121,7 @@ class StateMachine {
   [[nodiscard]] store::Store* store() { return store_.get(); }  // nullptr before `start`
   [[nodiscard]] const store::Store* store() const { return store_.get(); }
   [[nodiscard]] ShardEntries& shard_entries() { return shard_entries_; }
+  [[nodiscard]] MessageOutbox& outbox() { return outbox_; }
   [[nodiscard]] const Fragments& fragments() const { return fragments_; }
   [[nodiscard]] commands::ScriptHost& scripts() { return scripts_; }
   [[nodiscard]] const commands::ScriptHost& scripts() const { return scripts_; }
@@ -164,6 +165,7 @@ class StateMachine {
   [[nodiscard]] std::string rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments,
                   std::uint64_t bytes_max);
+  void publish(commands::Context& context, const commands::Command& command, Arguments arguments);
   [[nodiscard]] std::uint64_t transaction_memory_max(const commands::Context& context) const;
   void run_change_for_all(commands::Context& context, const commands::Command& command, Arguments arguments);
   bool refuse_queued(commands::Context& context, const commands::Command& command, Arguments arguments);
@@ -189,6 +191,7 @@ class StateMachine {
   bool rehearses_ = false;    // the running transaction is going to be undone
   bool permitted_ = false;    // the running transaction is part of a cross-shard command that has committed
   ShardEntries shard_entries_{*this, replies_};
+  MessageOutbox outbox_;
   std::optional<AuditRange> disputed_;
   SkippedCommands skipped_;
   ApplyRecord unshared_record_;  // used until `use_record` is called

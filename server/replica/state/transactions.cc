@@ -351,15 +351,7 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
 
 void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments,
                               std::uint64_t bytes_max) {
-  if (command.where == commands::Where::kForward) {
-    const bool sharded = command.id == CommandId::kSpublish;
-    // An UndoLog holds the message back while the transaction can be undone.
-    const bool may_defer = &context.surroundings != &replies_;
-    const std::uint64_t reached = context.surroundings.publish_applied(arguments[1], arguments[2], sharded);
-    const std::uint64_t receivers = may_defer ? replies_.count_receivers(arguments[1], sharded) : reached;
-    context.reply.integer(static_cast<std::int64_t>(receivers));
-    return;
-  }
+  if (command.where == commands::Where::kForward) return publish(context, command, arguments);
   if (is_node_local(command)) {
     replies_.run_on_node(command, arguments, context.reply);
     return;

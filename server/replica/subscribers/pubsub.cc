@@ -99,47 +99,74 @@ void PubSub::end_shard_channels(const std::function<bool(std::string_view)>& has
   }
 }
 
-std::uint64_t PubSub::publish(std::string_view channel, std::string_view message, bool sharded) {
-  return deliver(channel, message, sharded, std::nullopt);
+std::uint64_t PubSub::publish(std::string_view channel, std::string_view message, bool sharded, Audience audience) {
+  return publish({.sharded = sharded, .channel = channel, .text = message}, audience);
+}
+
+std::uint64_t PubSub::publish(const LoggedMessage& message, Audience audience) {
+  return deliver({message, audience});
+}
+
+void PubSub::replay(const LoggedMessage& message) {
+  deliver({message, Audience::kWithCursor, MessageCursor::State::kReplaying});
 }
 
 void PubSub::publish_by_transport(std::string_view channel, std::string_view message, bool tls) {
-  deliver(channel, message, false, tls);
+  deliver({.message = {.channel = channel, .text = message}, .tls = tls});
 }
 
-std::uint64_t PubSub::deliver(std::string_view channel, std::string_view message, bool sharded,
-                              std::optional<bool> tls) {
+std::uint64_t PubSub::deliver(const Delivery& delivery) {
+  const LoggedMessage& message = delivery.message;
   std::uint64_t receivers = 0;
-  const Listeners& exact = sharded ? shard_channels_ : channels_;
-  if (const auto found = exact.find(channel); found != exact.end()) {
-    receivers += send_all(found->second, sharded ? "smessage" : "message", {}, channel, message, tls);
+  const Listeners& exact = message.sharded ? shard_channels_ : channels_;
+  if (const auto found = exact.find(message.channel); found != exact.end()) {
+    receivers += send_all(found->second, message.sharded ? "smessage" : "message", {}, delivery);
   }
-  if (sharded) return receivers;
+  if (message.sharded) return receivers;
   for (const auto& [pattern, sessions] : patterns_) {
-    if (!commands::glob_matches(pattern, channel, pushes_.steps())) continue;
-    receivers += send_all(sessions, "pmessage", pattern, channel, message, tls);
+    if (!commands::glob_matches(pattern, message.channel, pushes_.steps())) continue;
+    receivers += send_all(sessions, "pmessage", pattern, delivery);
   }
   return receivers;
 }
 
+bool PubSub::accepts(Session& session, MessageCursor* cursor, const Delivery& delivery) {
+  if (delivery.audience == (cursor != nullptr ? Audience::kWithoutCursor : Audience::kWithCursor)) return false;
+  if (delivery.tls && session.client_uses_tls() != *delivery.tls) return false;
+  const MessagePosition& position = delivery.message.position;
+  if (cursor == nullptr || position.index == 0) return true;
+  if (cursor->state != delivery.cursors) return false;
+  if (cursor->state == MessageCursor::State::kReplaying && session.unsent() > kReplayUnsentMax) {
+    cursor->advance_to(position);
+    cursor->state = MessageCursor::State::kBehind;
+    return false;
+  }
+  return cursor->takes(position);
+}
+
 // Encoded once for each protocol, and sent to all of it in a row: then it waits only once.
 std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
-                               std::string_view pattern, std::string_view channel, std::string_view message,
-                               std::optional<bool> tls) {
+                               std::string_view pattern, const Delivery& delivery) {
+  const LoggedMessage& message = delivery.message;
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
     std::string bytes;
+    std::size_t position_size = 0;
     for (const auto& [id, session] : sessions) {
-      if (session->writer().protocol() != protocol || (tls && session->client_uses_tls() != *tls)) continue;
+      if (session->writer().protocol() != protocol) continue;
+      MessageCursor* const cursor = session->proxy.cursor();
+      if (!accepts(*session, cursor, delivery)) continue;
       if (bytes.empty()) {
+        if (message.position.index != 0) bytes = redraft::protocol::encode_position(message.position);
+        position_size = bytes.size();
         resp::Writer writer(bytes, protocol);
         const bool by_pattern = word == "pmessage";
         writer.push(by_pattern ? 4 : 3);
         writer.bulk(word);
         if (by_pattern) writer.bulk(pattern);
-        writer.bulk(channel);
-        writer.bulk(message);
+        writer.bulk(message.channel);
+        writer.bulk(message.text);
       }
-      pushes_.send(*session, bytes);
+      pushes_.send(*session, std::string_view(bytes).substr(cursor != nullptr ? 0 : position_size));
     }
   }
   return sessions.size();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "server/replica/subscribers/count_history.h"
+#include "server/replica/subscribers/message_backlog.h"
 #include "server/replica/subscribers/pushes.h"
 
 namespace redraft::replica {
@@ -19,6 +20,11 @@ namespace redraft::replica {
 class PubSub {
  public:
   enum class Kind : std::uint8_t { kChannel, kPattern, kShardChannel };
+
+  // Which subscribers a message is for, depending on whether they have a MessageCursor.
+  enum class Audience : std::uint8_t { kAll, kWithCursor, kWithoutCursor };
+  // A subscriber gets no more messages from the backlog while this many bytes wait to be sent to it.
+  static constexpr std::size_t kReplayUnsentMax = std::size_t{256} << 10;
 
   explicit PubSub(Pushes& pushes) : pushes_(pushes) {}
 
@@ -33,7 +39,13 @@ class PubSub {
 
   // To this node's subscribers; returns how many got it. A client that listens to the channel and to a matching pattern
   // gets it twice and counts twice.
-  std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded);
+  std::uint64_t publish(std::string_view channel, std::string_view message, bool sharded,
+                        Audience audience = Audience::kAll);
+  // Like `publish`, but a subscriber with a cursor also gets the position, and only if its cursor is live and not
+  // ahead.
+  std::uint64_t publish(const LoggedMessage& message, Audience audience);
+  // Sends a message of the backlog to the subscribers that are replaying. Those that lag are left behind.
+  void replay(const LoggedMessage& message);
   // Publishes only to the subscribers that are connected by TLS, or only to the others.
   void publish_by_transport(std::string_view channel, std::string_view message, bool tls);
 
@@ -59,11 +71,16 @@ class PubSub {
   using Listeners = std::map<std::string, std::map<std::uint64_t, Session*>, std::less<>>;
   [[nodiscard]] Listeners& listeners(Kind kind);
   [[nodiscard]] const Listeners& listeners(Kind kind) const;
-  // `tls`, if given, selects the subscribers by their transport.
-  std::uint64_t deliver(std::string_view channel, std::string_view message, bool sharded, std::optional<bool> tls);
+  struct Delivery {
+    const LoggedMessage& message;  // the index of its position is 0 if it is not logged
+    Audience audience = Audience::kAll;
+    MessageCursor::State cursors = MessageCursor::State::kLive;
+    std::optional<bool> tls = {};  // selects the subscribers by their transport
+  };
+  [[nodiscard]] static bool accepts(Session& session, MessageCursor* cursor, const Delivery& delivery);
+  std::uint64_t deliver(const Delivery& delivery);
   std::uint64_t send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
-                         std::string_view pattern, std::string_view channel, std::string_view message,
-                         std::optional<bool> tls);
+                         std::string_view pattern, const Delivery& delivery);
 
   Pushes& pushes_;
   Listeners channels_;

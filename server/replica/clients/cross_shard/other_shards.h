@@ -2,9 +2,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string_view>
 
+#include "server/replica/clients/relay.h"
 #include "server/replica/state/replies.h"
 #include "server/replica/state/user_changes.h"
 
@@ -26,9 +28,9 @@ class OtherShards {
   // Reports the reply of an applied command whose first argument is kAdminRequester.
   virtual void admin_entry_applied(const Caller& origin, std::string_view reply) = 0;
 
-  // Sends a message to the subscribers of the other shards, if there are any. `applied` is true if the message comes
-  // from a log entry, which every member reports.
-  virtual void publish(std::string_view channel, std::string_view message, bool sharded, bool applied) = 0;
+  // Relays a message to the subscribers of the other shards, if there are any. `route` is set if the message comes from
+  // a log entry, which every member reports.
+  virtual void publish(const Relay::Message& message, std::optional<MessageRoute> route) = 0;
   // Asks the home shard's leader how many of its clients would receive a message, and later passes that to `finish`.
   // Returns false, and does nothing, if that leader cannot be asked now.
   virtual bool count_home_receivers(std::string_view channel, bool sharded,

@@ -26,20 +26,12 @@ constexpr std::uint64_t kMissingPopPause_us = 500'000;
 constexpr std::uint64_t kReturnMin_us = 300'000;
 constexpr std::uint64_t kReturnMax_us = 1'000'000;
 constexpr std::uint64_t kMovesMax_us = 2'000'000;
-constexpr std::uint64_t kLostSubscriberKept_us = 60'000'000;
 constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
 // The bits of a rank above these hold the number of pops that were interrupted together. Earlier releases leave them 0.
 constexpr int kRankBits = 44;
 constexpr std::uint64_t kPopCountMax = 1 << 18;
 
 constexpr std::string_view kOnlyForProxies = "ERR Only the proxy port of a node may send CLIENT PROXIED";
-
-bool concerns_other_connections(const commands::Command& command, ProxiedClients::Arguments arguments) {
-  if (command.id == commands::CommandId::kClientTracking) {
-    return std::ranges::any_of(arguments, [](auto word) { return commands::equals_ignoring_case(word, "redirect"); });
-  }
-  return command.where == commands::Where::kForward || command.has(commands::kSeesOtherClients);
-}
 
 // Returns true if notes (push messages for the proxy) may be sent on this connection. A proxied Redis replica gets
 // none: they would corrupt its replication stream, and it stays on this node when the leader changes.
@@ -54,18 +46,21 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 
 }  // namespace
 
-ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
-                               const Events& events, Closer& closer, ReadyQueue& ready)
+ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, PubSub& pubsub,
+                               Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready)
     : group_(services.group),
       now_(services.now),
       sessions_(services.sessions),
+      pubsub_(pubsub),
       pushes_(pushes),
       events_(events),
       closer_(closer),
       ready_(ready),
       reports_(services.now),
       proofs_(services, shard_network, reports_),
-      view_(services, shard_network, proofs_) {}
+      view_(services, shard_network, proofs_),
+      publishers_(services, pushes, events),
+      subscribers_(services, pubsub, pushes, events, closer, ready) {}
 
 // ---- CLIENT PROXIED
 
@@ -89,6 +84,12 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
     ids.clear();
     for (const auto& [made_ms, hash] : resends->ids) ids.push_back({made_ms, hash});
+    return reply.ok();
+  } else if (const auto position = protocol::parse<protocol::SetPosition>(arguments)) {
+    subscribers_.set_position(session, *position);
+    return reply.ok();
+  } else if (protocol::parse<protocol::ReplayMessages>(arguments)) {
+    subscribers_.replay(session);
     return reply.ok();
   } else if (const auto missed = protocol::parse<protocol::CheckMissed>(arguments)) {
     return missed_messages(session, *missed) ? reply.error("ERR The subscriber has missed a message") : reply.ok();
@@ -128,12 +129,12 @@ void ProxiedClients::attach(Session& session, const protocol::AttachClient& requ
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  protocol::Attached attached{.term = group_.raft()->term().value,
-                              .client_id = link.client_id,
-                              .authenticated = session.authenticated,
-                              .wall_ms = static_cast<std::uint64_t>(wall_ms),
-                              .version = session.address().on_link ? protocol::Attached::kMarksOnlyRedirects
-                                                                   : protocol::Attached::kWithWatches};
+  protocol::Attached attached{
+      .term = group_.raft()->term().value,
+      .client_id = link.client_id,
+      .authenticated = session.authenticated,
+      .wall_ms = static_cast<std::uint64_t>(wall_ms),
+      .version = session.address().on_link ? protocol::Attached::kWithPositions : protocol::Attached::kWithWatches};
   if (const auto signature = std::move(session.proxy.proof)) attached.credential = *signature;
   if (session.on_standalone_link()) attached.credential = std::to_string(ticket());
   reply.simple(protocol::to_line(attached));
@@ -202,24 +203,17 @@ std::uint64_t ProxiedClients::new_client_id() {
   return std::exchange(next_client_id_, next_client_id_ + stride);
 }
 
-// Returns true if a subscriber may have missed a published message while its proxy moved it to this leader. Any message
-// since the start of this term counts as missed, because it may have reached the previous leader after the subscriber
-// had left. If this node wrote no more on the last stream than the proxy has received, only later messages count.
 bool ProxiedClients::missed_messages(const Session& session, const protocol::CheckMissed& request) {
-  if (!session.subscribed()) return false;
-  std::uint64_t since_us = std::min(earlier_by(session.proxy.link->handshake_us, request.gap_ms), term_began_us_);
-  const auto lost = lost_subscribers_.extract(session.client_id());
-  if (lost && request.bytes_received == lost.mapped().bytes_out) since_us = lost.mapped().time_us;
-  return events_.recent_channels().any_since(std::max<std::uint64_t>(since_us, 1), *session.subscriptions,
-                                             store::Steps(group_.state().breather()));
+  return !events_.has_guarantee(session) &&
+         events_.missed_messages().any_for(session, request.gap_ms, request.bytes_received,
+                                           store::Steps(group_.state().breather()));
 }
 
 void ProxiedClients::closed(const Session& session) {
   if (session.proxy.watches) reports_.closed(session);
   const bool has_lost_link = session.address().on_link && !session.half_closed && !session.closing;
   if (!has_lost_link || session.proxy.link == nullptr || !session.subscribed() || !group_.leading()) return;
-  lost_subscribers_[session.client_id()] = {now_.monotonic_us, session.bytes_out + session.unsent()};
-  forget_lost_us_ = now_.monotonic_us + kLostSubscriberKept_us;
+  events_.missed_messages().subscriber_lost(session, now_.monotonic_us);
 }
 
 // Returns true if a watched key has changed or expired since the client's original WATCH at log index `index`, on an
@@ -298,7 +292,6 @@ void ProxiedClients::tracking_redirected(Session& receiver) {
 // ---- The old leader
 
 void ProxiedClients::turn() {
-  if (!lost_subscribers_.empty() && now_.monotonic_us >= forget_lost_us_) lost_subscribers_.clear();
   if (!held_.empty() && (now_.monotonic_us >= next_step_us() || !group_.leading())) release();
   const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   if (!std::exchange(transferring_, transferring) && transferring) {
@@ -325,7 +318,7 @@ void ProxiedClients::term_began() {
   term_began_us_ = now_.monotonic_us;
   expected_pops_ = returned_pops_ = 0;
   must_name_successor_ = true;
-  lost_subscribers_.clear();
+  events_.missed_messages().term_began(now_.monotonic_us);
 }
 
 bool ProxiedClients::may_hold() const {
@@ -334,6 +327,12 @@ bool ProxiedClients::may_hold() const {
 
 bool ProxiedClients::awaits_subscribers() const {
   return may_hold() && now_.monotonic_us < std::max(term_began_us_ + kReturnMin_us, last_return_us_ + kReturnPause_us);
+}
+
+// The previous leader's counts stay until its subscribers have had time to return. Every node stores the counts.
+bool ProxiedClients::may_log_subscribers() const {
+  constexpr std::size_t kLoggedNamesMax = 65536;
+  return !awaits_subscribers() && pubsub_.history().counts().size() <= kLoggedNamesMax;
 }
 
 std::uint64_t ProxiedClients::returns_end_us() const {
@@ -346,9 +345,20 @@ std::uint64_t ProxiedClients::next_step_us() const {
   return held_.empty() ? ~std::uint64_t{0} : std::max(release_us_, returns_end_us());
 }
 
+// A logged message need not wait for its subscribers, because they get it from the backlog.
+bool ProxiedClients::concerns_other_connections(const Session& session, const commands::Command& command,
+                                                Arguments arguments) const {
+  if (command.id == commands::CommandId::kClientTracking) {
+    return std::ranges::any_of(arguments, [](auto word) { return commands::equals_ignoring_case(word, "redirect"); });
+  }
+  if (command.where == commands::Where::kForward) return !publishers_.logs_publish(session);
+  return command.has(commands::kSeesOtherClients);
+}
+
 // Holds commands briefly after a leader change. Clients that were blocked on the previous leader must block again in
 // their old order, and before any other proxied client accesses the data.
 bool ProxiedClients::hold(Session& session, const commands::Command& command, Arguments arguments) {
+  if (subscribers_.hold(session, command)) return true;
   std::uint64_t rank = kUnranked;
   if (ProxyLink* const link = session.proxy.link.get(); link != nullptr && commands::may_block(command)) {
     if (link->wait_request == 0) {
@@ -363,7 +373,8 @@ bool ProxiedClients::hold(Session& session, const commands::Command& command, Ar
   if (!may_hold()) return false;
   const std::uint64_t latest_us = term_began_us_ + kReturnMax_us;
   std::uint64_t until_us = returns_end_us();
-  if (concerns_other_connections(command, arguments) || script_may_count_subscribers(group_, command, arguments)) {
+  if (concerns_other_connections(session, command, arguments) ||
+      script_may_count_subscribers(group_, command, arguments)) {
     until_us = std::max(until_us, term_began_us_ + kReturnMin_us);
   } else if (rank == kUnranked) {
     const bool touches_data = command.where == commands::Where::kLeader || command.id == commands::CommandId::kExec;

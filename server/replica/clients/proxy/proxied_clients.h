@@ -11,6 +11,8 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/proxy/cluster_view.h"
+#include "server/replica/clients/proxy/proxied_publishers.h"
+#include "server/replica/clients/proxy/proxied_subscribers.h"
 #include "server/replica/clients/proxy/proxy_proofs.h"
 #include "server/replica/clients/ready_queue.h"
 #include "server/replica/session.h"
@@ -27,10 +29,12 @@ class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Pushes& pushes,
-                 const Events& events, Closer& closer, ReadyQueue& ready);
+  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, PubSub& pubsub, Pushes& pushes,
+                 Events& events, Closer& closer, ReadyQueue& ready);
 
   [[nodiscard]] ProxyProofs& proofs() { return proofs_; }
+  [[nodiscard]] ProxiedPublishers& publishers() { return publishers_; }
+  [[nodiscard]] ProxiedSubscribers& subscribers() { return subscribers_; }
   [[nodiscard]] const ProxyReports& reports() const { return reports_; }
   // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
@@ -44,6 +48,8 @@ class ProxiedClients {
   [[nodiscard]] bool may_hold() const;
   // Returns true while proxied subscribers may still be moving to this new leader.
   [[nodiscard]] bool awaits_subscribers() const;
+  // Returns true if the subscriber counts are to be logged before a PUBLISH, for its reply after a failover.
+  [[nodiscard]] bool may_log_subscribers() const;
 
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
   // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,
@@ -62,6 +68,7 @@ class ProxiedClients {
   void closed(const Session& session);
   void term_began();
   void turn();
+  [[nodiscard]] bool work_is_left() const { return subscribers_.work_is_left(); }
   [[nodiscard]] std::uint64_t next_step_us() const;
   // Returns true while proxies still have connections to move away from this node, for a short time after a leadership
   // transfer.
@@ -74,6 +81,8 @@ class ProxiedClients {
   void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
   [[nodiscard]] std::uint64_t new_client_id();
   [[nodiscard]] bool missed_messages(const Session& session, const protocol::CheckMissed& request);
+  [[nodiscard]] bool concerns_other_connections(const Session& session, const commands::Command& command,
+                                                Arguments arguments) const;
   [[nodiscard]] protocol::WatchCheck check_watched(Session& session, const protocol::CheckWatched& request) const;
   [[nodiscard]] bool watched_keys_changed(const Session& session, std::uint64_t index, std::uint64_t expiry_ms) const;
   template <class Note>
@@ -84,23 +93,18 @@ class ProxiedClients {
   Group& group_;
   const Time& now_;
   Sessions& sessions_;
+  const PubSub& pubsub_;
   Pushes& pushes_;
-  const Events& events_;
+  Events& events_;
   Closer& closer_;
   ReadyQueue& ready_;
   ProxyReports reports_;
   ProxyProofs proofs_;
   ClusterView view_;
+  ProxiedPublishers publishers_;
+  ProxiedSubscribers subscribers_;
   std::uint64_t next_client_id_ = 0;
   std::uint64_t last_rank_ = 0;
-
-  // The subscribers whose link has ended in this term, by client id.
-  struct LostSubscriber {
-    std::uint64_t time_us = 0;
-    std::uint64_t bytes_out = 0;
-  };
-  std::map<std::uint64_t, LostSubscriber> lost_subscribers_;
-  std::uint64_t forget_lost_us_ = 0;
 
   // The state that this node uses as the new leader.
   std::uint64_t term_began_us_ = 0;

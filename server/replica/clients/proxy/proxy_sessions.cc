@@ -72,7 +72,7 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
       return false;
     }
     const Key previous{request->previous_term, request->previous_connection};
-    begin(session, request->wanted, is_shown(previous, request->ticket) ? previous : Key{});
+    begin(session, *request, is_shown(previous, request->ticket) ? previous : Key{});
     if (request->misrouted) session.proxy.misrouted = true;
   } else if (const auto asked = parse<protocol::AskOutcome>(arguments);
              asked && is_shown({asked->term, asked->connection}, asked->ticket)) {
@@ -121,7 +121,11 @@ void ProxySessions::await_level() {
   }
 }
 
-void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& previous) {
+void ProxySessions::begin(Session& session, const protocol::BeginSession& request, const Key& previous) {
+  if (request.awaits_forwarding.has_value()) proxied_.subscribers().follow(session);
+  if (request.awaits_forwarding.value_or(false)) proxied_.publishers().await_earlier_messages(session);
+  const bool logs_publish = proxied_.publishers().logs_publish(session);
+  const std::uint64_t wanted = request.wanted;
   const Key key{wanted != 0 && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
   session.proxy.link->wants_session = wanted != 0;
   const bool is_current = group_.leading() && previous == Key{group_.raft()->term().value, key.connection};
@@ -132,6 +136,7 @@ void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& pre
   if (key.term != 0) {
     session.proxy.session = std::make_unique<ProxySession>(ProxySession{.term = key.term,
                                                                         .may_defer = may_defer,
+                                                                        .logs_publish = logs_publish,
                                                                         .confirmed = session.command_number,
                                                                         .recoverable = session.command_number});
   }
@@ -140,6 +145,10 @@ void ProxySessions::begin(Session& session, std::uint64_t wanted, const Key& pre
                                .last_request = session.command_number,
                                .renames_commands = !settings_.values().renamed_commands.empty(),
                                .may_defer = may_defer};
+  if (request.awaits_forwarding.has_value()) {
+    begun.ticket = 0;
+    begun.logs_publish = logs_publish;
+  }
   if (session.on_standalone_link()) begun.ticket = proxied_.proofs().ticket_for(session, key);
   session.writer().simple(protocol::to_line(begun));
   output_.report(session);
@@ -173,6 +182,23 @@ bool ProxySessions::logs_read(const Session& session, const commands::Command& c
          !session.options.import_source && group_.takes_writes() && !state_.disputed() &&
          !group_.poison().reads().is_watchful() && !own.needs_confirmation_before(session.command_number) &&
          commands::is_short_read(*state_.store(), session.db, command, arguments);
+}
+
+// After a failover, a proxy sends a PUBLISH again only if it was a write of the session. It must therefore learn when
+// that changes, which it does by beginning the session again after -DEFERRED.
+ProxySessions::Publish ProxySessions::admit_publish(Session& session) {
+  const bool is_logged = proxied_.publishers().logs_publish(session);
+  const ProxySession* const own = session.proxy.session.get();
+  if (own == nullptr || !own->may_defer || own->logs_publish == is_logged || session.transaction.open) {
+    if (is_logged && proxied_.may_log_subscribers()) group_.log_script_inputs();
+    return is_logged ? Publish::kLogged : Publish::kRelayed;
+  }
+  if (!session.pending.empty()) {
+    session.hold(Hold::kOrder);
+    return Publish::kHeld;
+  }
+  defer(session);
+  return Publish::kDeferred;
 }
 
 void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer) {

@@ -33,6 +33,10 @@ class ProxySessions {
   // Returns true if the request is consumed, and false if the session is held.
   [[nodiscard]] bool serve(Session& session, Arguments arguments);
 
+  // How a proxied client's PUBLISH is dispatched.
+  enum class Publish : std::uint8_t { kRelayed, kLogged, kHeld, kDeferred };
+  [[nodiscard]] Publish admit_publish(Session& session);
+
   // The next three functions require that the connection has a session.
   //
   // Returns true if the simple read that is being dispatched goes through the log, because a write follows it.
@@ -63,7 +67,7 @@ class ProxySessions {
   [[nodiscard]] bool is_available() const;
   [[nodiscard]] bool level_is_rising() const;
   void await_level();
-  void begin(Session& session, std::uint64_t wanted, const Key& previous);
+  void begin(Session& session, const protocol::BeginSession& request, const Key& previous);
   [[nodiscard]] static bool end(Session& session);
   void retry(Session& session);
   void uncount(const commands::Command& command);

@@ -49,7 +49,7 @@ void repeat_select(Session& session, const Applied& command, std::string_view re
 AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& running, Pushes& pushes,
                                Tracking& tracking, Monitors& monitors, RedisReplicas& redis_replicas, Events& events,
                                BlockedClients& blocked, Idempotency& idempotency, ReplyOrder& reply_order,
-                               ProxySessions& proxy_sessions)
+                               ProxySessions& proxy_sessions, ProxiedPublishers& publishers)
     : host_(services.host),
       group_(services.group),
       state_(services.state),
@@ -66,7 +66,8 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
       blocked_(blocked),
       idempotency_(idempotency),
       reply_order_(reply_order),
-      proxy_sessions_(proxy_sessions) {
+      proxy_sessions_(proxy_sessions),
+      publishers_(publishers) {
   serving_.discard.set_gate(commands::is_storable_size);
 }
 
@@ -171,6 +172,7 @@ void AppliedReplies::close(const Applied& command, const Ran& ran) {
     output_.commit_replied(session, serving_.begin);
   }
   output_.end_reply(session, head.silent, serving_.begin);
+  if (session.proxy.sharded) publishers_.applied(session, serving_.begin);
   pushes_.end_command();
   // The stored index of an earlier attempt is a fencing token, which may come from another shard's log.
   const std::uint64_t token = ran.earlier_index != 0 ? ran.earlier_index : state_.token();

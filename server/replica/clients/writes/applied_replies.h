@@ -29,7 +29,8 @@ class AppliedReplies {
 
   AppliedReplies(const ClientServices& services, RunningCommand& running, Pushes& pushes, Tracking& tracking,
                  Monitors& monitors, RedisReplicas& redis_replicas, Events& events, BlockedClients& blocked,
-                 Idempotency& idempotency, ReplyOrder& reply_order, ProxySessions& proxy_sessions);
+                 Idempotency& idempotency, ReplyOrder& reply_order, ProxySessions& proxy_sessions,
+                 ProxiedPublishers& publishers);
 
   void batch_begins(const Batch& batch);
   void batch_applied(const Batch& batch);
@@ -79,6 +80,7 @@ class AppliedReplies {
   Idempotency& idempotency_;
   ReplyOrder& reply_order_;
   ProxySessions& proxy_sessions_;
+  ProxiedPublishers& publishers_;
 
   Serving serving_;
 };

@@ -179,6 +179,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
                                 (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;
   transaction.changes_session = transaction.changes_session || about_connection;
+  transaction.subscribes = transaction.subscribes || command.has(commands::kSubscribes);
   transaction.data = transaction.data || command.where != commands::Where::kLocal;
   transaction.local =
       transaction.local || (command.where == commands::Where::kLocal && command.id != CommandId::kSelect);

@@ -73,6 +73,9 @@ void Participant::receive(ShardStep step) {
 
 void Participant::step_applied(const ShardStep& step, StepOutcome outcome, std::string_view result) {
   queue_is_stale_ = true;
+  if (channel_.serving_term() == 0) {
+    std::erase_if(publishing_, [this](const auto& part) { return !group_.state().outbox().delays(part.second); });
+  }
   if (step.type == ShardStep::Type::kLock) {
     proposed_us_.erase(step.id);
     if (proposed_.find(step.id) != nullptr) proposed_.remove(step.id);
@@ -81,6 +84,7 @@ void Participant::step_applied(const ShardStep& step, StepOutcome outcome, std::
   if (step.type == ShardStep::Type::kUnlock) {
     proposed_us_.erase(step.id);
     if (outcome == StepOutcome::kOk) keep_replies(step.id, result);
+    if (const std::uint64_t message = group_.state().outbox().added(); message != 0) publishing_[step.id] = message;
     if (outcome == StepOutcome::kUnacceptable) {
       host_.log(LogLevel::kWarning, fmt::format("Lost this shard's part of a write that shard {} has committed: {}",
                                                 step.id.shard, result));
@@ -100,6 +104,7 @@ void Participant::turn() {
     check_old_locks();
   }
   if (std::exchange(queue_is_stale_, false)) serve_queue();
+  finish_published();
 }
 
 // The request may have arrived before the Unlock that it waits for, so the next ones are not deferred either.
@@ -282,7 +287,19 @@ void Participant::request_abort(const ShardStep& step) {
   if (channel_.shards().locks.find(step.id) != nullptr || proposed_.find(step.id) != nullptr) channel_.log(step);
 }
 
+// A part that has published is finished when the home shard has its messages, so that later ones cannot overtake them.
+void Participant::finish_published() {
+  for (const auto& [id, message] : std::exchange(publishing_, {})) {
+    if (group_.state().outbox().delays(message)) {
+      publishing_.emplace(id, message);
+    } else if (const auto replies = replies_.find(id); replies != replies_.end()) {
+      finish(id, replies->second);
+    }
+  }
+}
+
 void Participant::finish(const AttemptId& id, std::string_view replies) {
+  if (publishing_.contains(id) && replies_.contains(id)) return;
   sending_until_us_ = std::max(sending_until_us_, channel_.now_us() + replies.size() / kReplyBytesPerUs);
   channel_.send(id.shard, {.type = ShardStep::Type::kFinished, .id = id, .data = std::string(replies)});
 }

@@ -60,6 +60,7 @@ class Participant {
   [[nodiscard]] bool is_lock_of_lost_group(const AttemptId& id);
   void request_abort(const ShardStep& step);
   void finish(const AttemptId& id, std::string_view replies);
+  void finish_published();
   void keep_replies(const AttemptId& id, std::string_view replies);
   void serve_queue();
   void check_old_locks();
@@ -89,7 +90,8 @@ class Participant {
   std::map<AttemptId, std::string> replies_;
   std::deque<AttemptId> replies_order_;
   std::size_t replies_bytes_ = 0;
-  std::uint64_t sending_until_us_ = 0;  // until then replies may be on their way
+  std::map<AttemptId, std::uint64_t> publishing_;  // the number of each part's last message in the MessageOutbox
+  std::uint64_t sending_until_us_ = 0;             // until then replies may be on their way
 };
 
 }  // namespace redraft::replica

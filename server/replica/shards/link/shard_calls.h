@@ -118,6 +118,7 @@ class ShardCalls {
   [[nodiscard]] std::uint64_t now_us() const { return now_.monotonic_us; }
   [[nodiscard]] const store::ShardState& shard() const { return group_.state().store()->shards(); }
   [[nodiscard]] Group& group() { return group_; }
+  [[nodiscard]] std::string_view group_id() const { return map_.group_id(); }
   [[nodiscard]] ShardNetwork& network() { return network_; }
 
  private:

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <vector>
+
+#include "server/proxy_protocol/requests.h"
+#include "server/replica/clients/client_services.h"
+#include "server/replica/clients/closer.h"
+#include "server/replica/clients/events.h"
+#include "server/replica/clients/ready_queue.h"
+#include "server/replica/subscribers/pubsub.h"
+
+namespace redraft::replica {
+
+// Keeps the proxies informed of their subscribers' positions, and sends a subscriber that comes from another leader the
+// messages after its position (docs/internals/decisions/0039-message-positions.md).
+class ProxiedSubscribers {
+ public:
+  ProxiedSubscribers(const ClientServices& services, PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer,
+                     ReadyQueue& ready);
+
+  // These three functions handle the proxy's requests. `follow` is for BeginSession.
+  void follow(Session& session);
+  void set_position(Session& session, const protocol::SetPosition& request);
+  void replay(Session& session);
+
+  // Call it before each command of a proxied client. Holds the session and returns true if the command may subscribe,
+  // and this leader has yet to apply the messages of earlier terms.
+  [[nodiscard]] bool hold(Session& session, const commands::Command& command);
+
+  // The first entry of a term was applied.
+  void term_began() { term_start_ms_ = state_.store()->clock_ms(); }
+  // A snapshot has taken the place of entries whose messages the subscribers have not got.
+  void state_replaced();
+  // The proxies' positions must not be older than a snapshot, from which this node may restart.
+  void snapshot_taken() { next_report_us_ = 0; }
+  // Closes the subscribers, because messages were lost before they reached this shard's log.
+  void close_all();
+  void turn();
+  [[nodiscard]] bool work_is_left() const { return replay_is_unfinished_; }
+
+ private:
+  [[nodiscard]] MessagePosition end_of_log() const { return MessagePosition::after_entry(state_.applied().value); }
+  [[nodiscard]] bool is_ready_for(const Session& session) const;
+  void report_position(Session& session);
+  void report_positions();
+  void catch_up();
+  [[nodiscard]] std::vector<Session*> begin_replay();
+  void close(Session& session);
+  void send_away();
+
+  Host& host_;
+  Group& group_;
+  StateMachine& state_;
+  const Time& now_;
+  Sessions& sessions_;
+  PubSub& pubsub_;
+  Pushes& pushes_;
+  Events& events_;
+  const MessageBacklog& backlog_;
+  Closer& closer_;
+  ReadyQueue& ready_;
+
+  std::vector<SessionId> awaiting_term_;
+  std::uint64_t term_start_ms_ = 0;
+  std::set<SessionId> behind_;  // held until they have caught up
+  bool replay_is_unfinished_ = false;
+
+  // When the subscribers' positions were last reported.
+  MessagePosition reported_;
+  std::uint64_t reported_bytes_ = 0;  // MessageBacklog::added_bytes
+  std::uint64_t next_report_us_ = 0;
+};
+
+}  // namespace redraft::replica
