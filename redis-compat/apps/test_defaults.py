@@ -10,15 +10,11 @@ counts its runs in the hash runs:NAME.
 import contextlib
 import itertools
 import os
-import re
-import signal
-import subprocess
 import sys
-import tempfile
-import unittest
 from pathlib import Path
 
-from cluster import Proxied, StandaloneProxy, die_with_parent, wait_for
+from apps.running import RunningApplications
+from cluster import Proxied, StandaloneProxy
 from libraries.haproxy import Balanced, needs_haproxy
 from membership.machines import OwnNetwork, permitted
 from npm import install
@@ -37,50 +33,14 @@ APPLICATIONS = {
     "celery": [[sys.executable, "celery_tasks.py"],
                [sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "--concurrency", "2"]],
 }
-COMPLAINT = re.compile(r"Error|ERROR|WARN|CRITICAL|Traceback|INDOUBT")
 
 
-class Defaults(unittest.TestCase):
+class Defaults(RunningApplications):
     def begin(self, port, own_port=None, names=APPLICATIONS, **environment):
         """Starts the applications at `port`. The test itself connects to `own_port` if it is given."""
         install(HERE)
-        self.environment = {**os.environ, "PROXY_PORT": str(port), "REDIS_URL": f"redis://127.0.0.1:{port}",
-                            **environment}
         self.client = self.enterContext(Connection(own_port or port))
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.processes = {name: [self.start(name, command) for command in APPLICATIONS[name]] for name in names}
-
-    def start(self, name, command):
-        with open(self.directory / name, "ab") as output:
-            process = self.enterContext(subprocess.Popen(
-                command, env=self.environment, cwd=HERE / "defaults", stdin=subprocess.PIPE, stdout=output,
-                stderr=output, start_new_session=True, preexec_fn=die_with_parent))
-
-        def kill_with_children():
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-        self.addCleanup(kill_with_children)
-        return process
-
-    def output(self, name):
-        return (self.directory / name).read_text(errors="replace")
-
-    def failures(self):
-        """Returns the output of each application that has logged an error or ended."""
-        found = []
-        for name, processes in self.processes.items():
-            output, statuses = self.output(name), [process.poll() for process in processes]
-            complaint = None if "RECONNECTS" in self.environment else COMPLAINT.search(output)
-            if complaint or any(status is not None for status in statuses):
-                start = max(0, complaint.start() - 200 if complaint else len(output) - 3000)
-                found.append(f"--- {name}, exit statuses {statuses}\n{output[start:start + 3000]}")
-        return "\n".join(found)
-
-    def wait_for_all(self, condition, what):
-        for name in self.processes:
-            wait_for(lambda: self.failures() or condition(name), f"{what} of {name}", 90, 0.1)
-        if failures := self.failures():
-            self.fail(failures)
+        self.start_all({name: APPLICATIONS[name] for name in names}, port, **environment)
 
     def done(self, name):
         return self.client.ask("HLEN", f"runs:{name}")
@@ -88,10 +48,6 @@ class Defaults(unittest.TestCase):
     def wait_for_progress(self):
         goals = {name: self.done(name) + 10 for name in self.processes}
         self.wait_for_all(lambda name: self.done(name) >= goals[name], "progress")
-
-    def produced(self, name):
-        line = re.search(r"^produced (\d+)\n", self.output(name), re.MULTILINE)
-        return line and int(line[1])
 
     def queued(self):
         bull = self.environment.get("BULL_PREFIX", "bull")
