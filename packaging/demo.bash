@@ -8,6 +8,7 @@
 
 counter=quickstart-demo:$$:counter
 queue=quickstart-demo:$$:queue
+channel=quickstart-demo:$$:channel
 counting_clients=4
 patience_s=40  # how long the clients may take to resume after a fault
 hang_s=3
@@ -16,6 +17,12 @@ send=request  # the clients' retry policy
 redraft_connect() { exec 3<>"/dev/tcp/127.0.0.1/${proxy:?}"; }
 
 read_reply() { IFS= read -r -t 30 -u 3 reply 2>/dev/null && reply=${reply%$'\r'}; }
+
+# read_lines COUNT: leaves the last of them in `reply`.
+read_lines() {
+  local line
+  for ((line = 0; line < $1; line++)); do read_reply || return; done
+}
 
 # attempt WORD...: sends a command once, and sets `reply` to the first line of its reply, or to the reason for none.
 attempt() {
@@ -66,10 +73,51 @@ consume() {
   while [ -z "$last" ] && kill -0 $$ 2>/dev/null; do
     [ ! -e "$work/produced-all" ] || last=yes
     if "$send" BLPOP "$queue" 0.5 && [ "$reply" = "*2" ]; then
-      read_reply && read_reply && read_reply && read_reply && say "$reply"
+      read_lines 4 && say "$reply"
       last=""
     fi
   done
+}
+
+# Prints each message whose PUBLISH was acknowledged. It then repeats the message "end" until the subscriber has one, so
+# that no message counts as lost while it is still in flight.
+publish() {
+  local message=0
+  while pace 0.005; do
+    message=$((message + 1))
+    if "$send" PUBLISH "$channel" "$message"; then say "$message"; fi
+  done
+  within "$patience_s" publish_end || true
+}
+
+# Succeeds once no further "end" is needed.
+publish_end() {
+  if [ -e "$work/received-all" ] || [ -e "$work/give-up" ] || ! kill -0 $$ 2>/dev/null; then return 0; fi
+  "$send" PUBLISH "$channel" end
+  return 1
+}
+
+subscribe() {
+  until "$send" SUBSCRIBE "$channel" && read_lines 5; do pace 0.1 || exit 0; done
+}
+
+# Prints each message that it receives before "end".
+listen() {
+  subscribe
+  touch "$work/subscribed"
+  until [ -e "$work/produced-all" ] || ! kill -0 $$ 2>/dev/null; do
+    if ! read -r -t 0 -u 3; then
+      pace 0.01 || true
+    elif ! read_lines 7; then
+      exec 3<&-  # The next SUBSCRIBE fails, so the retry policy records the lost connection and reconnects.
+      subscribe
+    elif [ "$reply" = end ]; then
+      break
+    else
+      say "$reply"
+    fi
+  done
+  touch "$work/received-all"
 }
 
 # start_client FUNCTION FILE
@@ -87,6 +135,10 @@ start_clients() {
   start_client produce produced
   writers+=($!)
   start_client consume consumed
+  start_client listen received
+  within "$patience_s" test -e "$work/subscribed" || fail "could not subscribe within $patience_s s; the logs: $logs"
+  start_client publish published
+  writers+=($!)
 }
 
 stop_clients() {
@@ -175,22 +227,31 @@ crash_and_hang() {
 # Reads the lines of counting clients, and prints their longest pause.
 longest_ms() { awk '$1 > longest { longest = $1 } END { print int(longest / 1000) }'; }
 
-jobs_lost() { comm -23 <(sort "$work/produced") <(sort -u "$work/consumed") | wc -l; }
+# lost SENT RECEIVED: counts the lines that only the first file has.
+lost() { comm -23 <(sort "$work/$1") <(sort -u "$work/$2") | wc -l; }
 
-jobs_doubled() { sort "$work/consumed" | uniq -d | wc -l; }
+# doubled RECEIVED
+doubled() { sort "$work/$1" | uniq -d | wc -l; }
 
-# Prints the results, and fails unless every write ran exactly once and no client saw an error.
+# arrived_in_order SENT RECEIVED
+arrived_in_order() { [ "$(<"$work/$1")" = "$(<"$work/$2")" ]; }
+
+# Prints the results. Fails unless every write ran exactly once, every job and message arrived once and in order, and no
+# client saw an error or lost its connection.
 report() {
   local acknowledged stored errors
   acknowledged=$(lines "$work"/count*)
   stored=$(cli "$proxy" GET "$counter") || stored="no reply"
   errors=$(lines "$work/errors")
+  say "messages: $(lines "$work/published") acknowledged, $(lines "$work/received") received," \
+    "$(lost published received) lost, $(doubled received) received twice"
   say "counter: $acknowledged increments acknowledged, ${stored:-0} stored"
   say "queue:   $(lines "$work/produced") jobs acknowledged, $(lines "$work/consumed") received," \
-    "$(jobs_lost) lost, $(jobs_doubled) received twice"
+    "$(lost produced consumed) lost, $(doubled consumed) received twice"
   say "errors:  $errors"
   sort "$work/errors" | uniq -c
-  if [ "$acknowledged" != "$stored" ] || [ "$(<"$work/produced")" != "$(<"$work/consumed")" ] || [ "$errors" != 0 ]
+  if [ "$acknowledged" != "$stored" ] || [ "$errors" != 0 ] ||
+    ! arrived_in_order produced consumed || ! arrived_in_order published received
   then fail "the clients noticed a fault; the logs: cluster/700?/log"; fi
   say "every write ran exactly once, and no client saw an error"
 }
@@ -242,6 +303,7 @@ demo() {
   require_cluster
   begin_run redraft "cluster/700?/log"
   say "$counting_clients clients increment a counter and 2 work a queue at the proxy on port $proxy. None retries."
+  say "1 more publishes numbered messages, and 1 subscribes to them."
   start_clients
   crash_and_hang "$1"
   for turn in 0 1 2; do strike "restart: shut down" shut_down "$turn"; done

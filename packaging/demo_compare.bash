@@ -109,8 +109,11 @@ figures() {
     "increments lost" $((acknowledged - kept)) \
     "increments doubled" $(($1 - kept)) \
     "jobs acknowledged" "$(lines "$work/produced")" \
-    "jobs lost" "$(jobs_lost)" \
-    "jobs doubled" "$(jobs_doubled)" \
+    "jobs lost" "$(lost produced consumed)" \
+    "jobs doubled" "$(doubled consumed)" \
+    "messages acknowledged" "$(lines "$work/published")" \
+    "messages lost" "$(lost published received)" \
+    "messages doubled" "$(doubled received)" \
     "commands sent again" "$(lines "$work/errors")" \
     "longest pause (ms)" "$(cat "$work"/count* | longest_ms)"
 }
@@ -145,6 +148,7 @@ compare() {
 
   say "$counting_clients clients increment a counter and 2 work a queue. They allow 30 s for a reply, and use no WAIT."
   say "After any error they reconnect and send the command again. The hang lasts $hang_s s. No Sentinel or proxy fails."
+  say "1 more publishes numbered messages, and 1 subscribes. The subscriber reconnects too, and subscribes again."
   say $'\n'"$version: a master (the leader), two replicas, and three Sentinels with a quorum of $sentinel_quorum"
   say "  servers:   $(with_commas "${redis_settings[@]}")"
   say "  Sentinels: $(with_commas "${sentinel_settings[@]}")"

@@ -101,6 +101,7 @@ class Demo(Quickstart):
         self.assertRegex(done.stdout, r"counter: ([1-9]\d*) increments acknowledged, \1 stored\n"
                                       r"queue: +([1-9]\d*) jobs acknowledged, \2 received, 0 lost, 0 received twice\n"
                                       r"errors: +0\n")
+        self.assertRegex(done.stdout, r"messages: ([1-9]\d*) acknowledged, \1 received, 0 lost, 0 received twice\n")
         self.assertEqual(self.pid(7000), pid)
         self.assert_nothing_is_left()
 
@@ -112,6 +113,22 @@ class Demo(Quickstart):
         self.assertEqual(demo.returncode, 1, output)
         self.assertRegex(output, r"counter: \d{1,6} increments acknowledged, 1\d{6} stored")
         self.assert_nothing_is_left()
+
+    def test_a_repeated_message_fails_the_demo(self):
+        demo = self.start_demo("--crashes", "1")
+        channel, = wait_for(lambda: self.ask(7000, "PUBSUB", "CHANNELS", "quickstart-demo:*"), "subscriber")
+        self.ask(7000, "PUBLISH", channel, 1)
+        output, _ = demo.communicate(timeout=300)
+        self.assertEqual(demo.returncode, 1, output)
+        self.assertRegex(output, r"messages: \d+ acknowledged, \d+ received, 0 lost, 1 received twice\n")
+        self.assertIn("errors:  0\n", output)
+
+    def test_a_closed_subscriber_fails_the_demo(self):
+        demo = self.start_demo("--crashes", "1")
+        wait_for(lambda: self.ask(7000, "CLIENT", "KILL", "TYPE", "pubsub"), "subscriber")
+        output, _ = demo.communicate(timeout=300)
+        self.assertEqual(demo.returncode, 1, output)
+        self.assertIn("1 SUBSCRIBE: the connection was closed", output)
 
     def test_ctrl_c_while_a_node_is_down(self):
         connections = [self.enterContext(Connection(port)) for port in PORTS]
@@ -156,7 +173,7 @@ class Comparison(Quickstart):
         self.assertEqual(demo.returncode, 0, output)
         self.assertEqual(re.findall(r"^(\w+).* port (\d\d)\d\d, clients paused", output, re.MULTILINE),
                          [("crash", "72"), ("hang", "72"), ("crash", "70"), ("hang", "70")])
-        for writes in ("increments", "jobs"):
+        for writes in ("increments", "jobs", "messages"):
             self.assertRegex(output, rf"{writes} acknowledged +[1-9]\d* +[1-9]\d*\n"
                                      rf"{writes} lost +\d+ +0\n{writes} doubled +\d+ +0\n")
         self.assertRegex(output, r"commands sent again +[1-9]\d* +0\n")
@@ -180,13 +197,15 @@ class Comparison(Quickstart):
         work = Path(self.enterContext(tempfile.TemporaryDirectory()))
         # The counter ends at 6. The values 2 and 9 were rolled back, and no client received 3, 4 or 5.
         for name, text in {"count1": "10 1\n7000 2\n10 9\n", "count2": "10 2\n10 6\n", "errors": "INCR: closed\n",
-                           "produced": "1\n2\n3\n4\n", "consumed": "1\n4\n4\n"}.items():
+                           "produced": "1\n2\n3\n4\n", "consumed": "1\n4\n4\n",
+                           "published": "1\n2\n3\n", "received": "1\n1\n3\n3\n"}.items():
             (work / name).write_text(text)
         script = "source packaging/demo.bash; source packaging/demo_compare.bash; work=$0; figures 6"
         output = subprocess.check_output(["bash", "-euc", script, work], cwd=self.root, text=True, timeout=60)
         self.assertEqual(output.splitlines(),
                          ["increments acknowledged:5", "increments lost:2", "increments doubled:3",
                           "jobs acknowledged:4", "jobs lost:2", "jobs doubled:1",
+                          "messages acknowledged:3", "messages lost:1", "messages doubled:2",
                           "commands sent again:1", "longest pause (ms):7"])
 
     def test_a_port_of_another_program_is_refused(self):
