@@ -12,7 +12,7 @@ set_target_properties(sim PROPERTIES UNITY_BUILD_BATCH_SIZE 21)  # some have nam
 
 add_library(sim_shards
   shards/atomicity.cc shards/cluster.cc shards/cluster_client.cc shards/faults.cc shards/history.cc shards/load.cc
-  shards/model.cc shards/operator.cc shards/plan.cc shards/proxy_port.cc shards/proxy_sockets.cc shards/requests.cc
+  shards/message_load.cc shards/model.cc shards/operator.cc shards/plan.cc shards/proxy_port.cc shards/proxy_sockets.cc shards/requests.cc
   shards/run.cc shards/scenarios.cc shards/scenarios_atomicity.cc shards/scenarios_failover.cc
   shards/scenarios_identity.cc shards/scenarios_outage.cc shards/search_load.cc shards/settle.cc shards/stage.cc
   shards/scenarios_stopping.cc shards/strict_client.cc)

@@ -50,6 +50,11 @@ void with_string_events(Random&, ShardPlan& plan) {
   plan.keyspace_events = "K$";
 }
 
+void with_messages(Random&, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  plan.keyspace_events = "E$";
+}
+
 }  // namespace
 
 std::span<const Scenario> scenarios() {
@@ -99,6 +104,8 @@ std::span<const Scenario> scenarios() {
       {"restored-cluster", 1, play_restored_cluster, {kResentAfterRestore}, with_one_shard},
       {"orderly-stop", 1, play_orderly_stop, {kPopClosedWithoutOutcome}},
       {"sharded-orderly-stop", 2, play_orderly_stop},
+      {"messages", 1, play_messages, {kMessageRepeated, kMessageSkipped}, with_messages},
+      {"sharded-messages", 2, play_messages, {kMessageForwardedTwice, kMessageOvertaken}, with_messages},
   };
   return all;
 }

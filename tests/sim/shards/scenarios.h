@@ -50,6 +50,7 @@ void play_deep_reply(Stage& stage);
 void play_failover(Stage& stage);
 void play_broken_links(Stage& stage);
 void play_standalone_proxy(Stage& stage);
+void play_messages(Stage& stage);
 void play_silent_proxy(Stage& stage);
 
 // scenarios_stopping.cc

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <optional>
 #include <string>
 
 #include "server/commands/feature_level.h"
@@ -11,6 +12,7 @@
 #include "server/store/store.h"
 #include "tests/sim/model.h"
 #include "tests/sim/reference.h"
+#include "tests/sim/shards/message_load.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/stage.h"
 #include "tests/sim/shards/strict_client.h"
@@ -176,8 +178,14 @@ class FailoverRun {
       workers_.emplace_back(stage, port_, id, reference_);
   }
 
+  void play_with_messages() {
+    messages_.emplace(stage_, port_);
+    play();
+  }
+
   void play() {
     stage_.wait(host_ != nullptr ? 200'000 : 500'000);  // the proxy learns the shards
+    if (messages_) messages_->start();
     for (int round = 0; round < kFailovers; ++round) {
       Shard& shard = *stage_.shuffled_shards()[0];
       if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) fail_while_idle(shard);
@@ -200,13 +208,15 @@ class FailoverRun {
     }
     for (Worker& worker : workers_) worker.read_everything();
     await_replies();
+    if (messages_) messages_->check();
     check_that_sessions_end();
   }
 
  private:
   void work_for(std::uint64_t time_us) {
     for (const std::uint64_t end_us = cluster_.now_us() + time_us; cluster_.now_us() < end_us;) {
-      workers_[stage_.random.below(workers_.size())].send_pipeline();
+      if (messages_) messages_->step();
+      if (!messages_ || stage_.random.chance(1, 4)) workers_[stage_.random.below(workers_.size())].send_pipeline();
       stage_.wait(stage_.random.skewed(50, 3'000));
     }
   }
@@ -280,8 +290,11 @@ class FailoverRun {
 
   void await_replies() {
     const auto waits = [](const Worker& one) { return one.client.unanswered() + one.feeder.unanswered() != 0; };
-    if (cluster_.run_until(20 * kOneSecond_us, [&] { return std::ranges::none_of(workers_, waits); })) return;
+    const auto publishers_wait = [this] { return messages_ && messages_->unanswered(); };
+    const auto is_done = [&] { return std::ranges::none_of(workers_, waits) && !publishers_wait(); };
+    if (cluster_.run_until(20 * kOneSecond_us, is_done)) return;
     stage_.wait(0);  // ends a run that has failed otherwise
+    if (publishers_wait()) stage_.require(false, *messages_->unanswered() + " gets no reply");
     const Worker& late = *std::ranges::find_if(workers_, waits);
     stage_.require(false,
                    (late.feeder.unanswered() != 0 ? late.feeder : late.client).describe_oldest() + " gets no reply");
@@ -301,6 +314,7 @@ class FailoverRun {
       worker.client.leave(!dies);
       worker.feeder.leave(!dies);
     }
+    if (messages_) messages_->leave(!dies);
     if (dies) host_->kill();
     stage_.wait(300'000);
     stage_.heal();
@@ -318,6 +332,7 @@ class FailoverRun {
   ProxyPort& port_;
   Reference reference_;
   std::deque<Worker> workers_;
+  std::optional<MessageLoad> messages_;
   int faults_ = 0;  // that have not ended yet
 };
 
@@ -333,6 +348,11 @@ void play_broken_links(Stage& stage) {
 
 void play_standalone_proxy(Stage& stage) {
   FailoverRun(stage, Victims::kAnyNode).play();
+}
+
+void play_messages(Stage& stage) {
+  constexpr std::array kVictims{Victims::kAnyNode, Victims::kAnyNode, Victims::kLeaders, Victims::kLinks};
+  FailoverRun(stage, kVictims[stage.random.below(kVictims.size())]).play_with_messages();
 }
 
 // Workers wait for jobs at a follower, which stops or is cut off. The jobs that come later must not go to them.

@@ -47,10 +47,9 @@ Pipeline in_transaction(Pipeline commands) {
   return commands;
 }
 
-Subscriber::Subscriber(ClientPort& port, const Pipeline& requests) {
-  const std::uint64_t number = port.client_connects(*this, 1);
-  closed_ = number == 0;
-  for (const Command& request : requests) port.client_sends(number, encode(request));
+Subscriber::Subscriber(ClientPort& port, const Pipeline& requests)
+    : port_(port), number_(port.client_connects(*this, 1)), closed_(number_ == 0) {
+  for (const Command& request : requests) send(request);
 }
 
 std::size_t Subscriber::count(std::string_view word) const {

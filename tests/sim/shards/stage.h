@@ -32,6 +32,8 @@ class Subscriber final : public ClientEnd {
  public:
   Subscriber(ClientPort& port, const Pipeline& requests);
 
+  void send(const Command& request) { port_.client_sends(number_, encode(request)); }
+  [[nodiscard]] const std::vector<resp::Reply>& received() const { return received_; }
   // Returns how many of the replies and messages so far have this string as an element, at any depth.
   [[nodiscard]] std::size_t count(std::string_view word) const;
   [[nodiscard]] bool closed() const { return closed_; }
@@ -40,6 +42,8 @@ class Subscriber final : public ClientEnd {
   void on_closed(std::uint64_t) override { closed_ = true; }
 
  private:
+  ClientPort& port_;
+  const std::uint64_t number_;
   std::string input_;
   std::vector<resp::Reply> received_;
   bool closed_ = false;
@@ -70,6 +74,9 @@ class Stage {
   // ---- Requests. A client connects again for its next request after a refusal, and never resends anything.
   [[nodiscard]] Client& connect(Address address);
   [[nodiscard]] Subscriber& subscribe(Address address, const Pipeline& requests);
+  [[nodiscard]] Subscriber& subscribe(ClientPort& port, const Pipeline& requests) {
+    return subscribers_.emplace_back(port, requests);
+  }
   std::vector<Answer> ask(Client& client, Pipeline pipeline);
   // Sends the pipeline on a new connection, and returns the last answer.
   Answer ask(Address address, Pipeline pipeline);
