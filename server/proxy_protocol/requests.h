@@ -106,8 +106,11 @@ struct SetPosition {
 };
 
 // Follows the subscriptions. Later requests wait until the subscriber has been sent the messages after its position.
-struct ReplayMessages : NoFields {
+struct ReplayMessages {
   static constexpr std::string_view kName = "REPLAY";
+  // If changes of the subscriptions follow: for how long they have waited. They precede the messages of that time.
+  std::optional<std::uint64_t> changes_waited_ms = {};
+  static auto fields(auto& self) { return std::tie(self.changes_waited_ms); }
 };
 
 struct BeginSession {

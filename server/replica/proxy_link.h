@@ -45,6 +45,7 @@ struct MessageCursor {
   protocol::MessageProgress sent = {};
   std::uint64_t offered = 0;           // the copies of the message at `sent.position` that have been sent or skipped
   std::uint64_t subscribed_at_ms = 0;  // by the logical clock, for a subscriber that has come without a position
+  std::optional<MessagePosition> pause_at = {};  // the replay pauses here, for changes of the subscriptions
 
   // Moves the cursor forward to just before a position. Returns false if it has reached that position already.
   bool advance_to(const MessagePosition& position) {

@@ -378,7 +378,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
     add(resp::encode_request(words), names_[kind].size());
   }
   add(move.check_missed, 1, Step::Kind::kMessageCheck);
-  if (!move.set_position.empty()) add(protocol::encode(protocol::ReplayMessages{}));
+  add(move.replay);
   if (monitors_) add(resp::encode_request({"MONITOR"}));
   is_deferred_ = false;
   restore_preparation(steps);

@@ -49,9 +49,10 @@ class ConnectionState {
     bool repeats_watches = false;  // otherwise: WATCH can be repeated, as after a transfer at release 0.4.0
     bool reports_lost_watches = false;
     std::string after_login = {};  // a request that must precede the rest of the state
-    // For a subscriber: a protocol::SetPosition and a protocol::CheckMissed. Each may be empty.
+    // For a subscriber: a protocol::SetPosition, CheckMissed and ReplayMessages. Each may be empty.
     std::string set_position = {};
     std::string check_missed = {};
+    std::string replay = {};
   };
 
   // Returns what to send in place of a request that Redis does not answer, or an empty string. The substitute needs the

@@ -41,6 +41,7 @@ void ProxiedConnection::from_client(std::string_view bytes) {
     stream_.output.append(bytes);
     return;
   }
+  if (requests_.unanswered().empty()) waiting_since_ms_ = now_ms_;
   requests_.append(bytes);
   send_requests();
 }
@@ -482,13 +483,7 @@ void ProxiedConnection::rebuild() {
   ConnectionState::Move move{.knows_watches = handshake_.dialect().restores_watches,
                              .repeats_watches = handshake_.dialect().sends_notes && departure_ != Departure::kLost};
   move.reports_lost_watches = routed_ && handshake_.dialect().sends_notes && authenticated();
-  if (!answered_.subscribed() || !handshake_.dialect().has_positions) position_ = {};
-  if (position_.is_known()) move.set_position = position_.request(now_ms_);
-  std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
-  if (question && answered_.subscribed() && handshake_.dialect().sends_notes) {
-    if (!handshake_.dialect().marks_refusals) question->bytes_received.reset();
-    move.check_missed = protocol::encode(*question);
-  }
+  resume_messages(move);
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, requests_.unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));

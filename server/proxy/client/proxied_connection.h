@@ -313,6 +313,7 @@ class ProxiedConnection {
 
   void on_handshake_reply(std::string_view reply);
   void rebuild();
+  void resume_messages(ConnectionState::Move& move);
   void send_step(Step step);
   void on_step_reply(std::string_view reply);
   void finish_rebuild();
@@ -359,6 +360,7 @@ class ProxiedConnection {
   // The previous leader's queue, until the next one has said which of its requests have run.
   std::deque<Request> abandoned_;
   Oldest oldest_;
+  std::uint64_t waiting_since_ms_ = 0;  // when a request last arrived while all earlier ones were answered
   WriteSession session_;
   IdResends ids_;
   ReplyMatcher matcher_;

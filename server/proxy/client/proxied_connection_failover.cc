@@ -19,6 +19,7 @@ using enum commands::Where;
 constexpr std::uint64_t kRouterWait_ms = 1000;
 constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
 constexpr std::uint64_t kUsualReplyMax_ms = 100;
+constexpr std::uint64_t kUsualHandshakeMax_ms = 10;
 // A request with an idempotency key is resent for this long to a leader that keeps answering INDOUBT.
 constexpr std::uint64_t kDoubtMax_ms = 5000;
 constexpr std::string_view kInDoubt =
@@ -217,6 +218,28 @@ void ProxiedConnection::leave_leader() {
   handshake_.abandon();
   phase_ = Phase::kLeft;
   if (too_late()) refuse_waiting(kTooLate);
+}
+
+// Adds the requests with which a subscriber continues at a new leader.
+void ProxiedConnection::resume_messages(ConnectionState::Move& move) {
+  const Dialect& leader = handshake_.dialect();
+  if (!answered_.subscribed() || !leader.has_positions) position_ = {};
+  protocol::ReplayMessages replay;
+  const std::uint64_t waiting_since_ms = std::max(waiting_since_ms_, oldest_.since_ms);
+  auto parser = resp::RequestParser::without_limits();
+  if (leader.has_positions && now_ms_ >= waiting_since_ms + kUsualHandshakeMax_ms &&
+      begins_with_request(parser, requests_.unanswered()) && command_of(parser.arguments()).changes_subscriptions()) {
+    replay.changes_waited_ms = now_ms_ - waiting_since_ms;
+    if (!answered_.subscribed()) position_.begin_at(waiting_since_ms + 1);
+  }
+  if (position_.is_known()) {
+    move.set_position = position_.request(now_ms_);
+    move.replay = protocol::encode(replay);
+  }
+  std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
+  if (!question || !answered_.subscribed() || !leader.sends_notes) return;
+  if (!leader.marks_refusals) question->bytes_received.reset();
+  move.check_missed = protocol::encode(*question);
 }
 
 // Takes the next leader's answer about the previous session, and then restores the connection's state. The answer has

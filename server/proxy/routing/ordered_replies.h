@@ -2,6 +2,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/proxy/routing/request_groups.h"
 
@@ -24,6 +25,7 @@ class OrderedReplies {
   void hold_push(std::string_view message) { append_to(pushes_, message); }
   [[nodiscard]] bool has_pushes() const { return !pushes_.empty(); }
   void release_pushes();
+  [[nodiscard]] std::string take_pushes() { return std::exchange(pushes_, {}); }
 
   [[nodiscard]] std::size_t held_push_bytes() const { return pushes_.size(); }
 

@@ -60,6 +60,11 @@ std::optional<ReplyMode> reply_mode_named(std::string_view word) {
   return std::nullopt;
 }
 
+bool changes_subscriptions(std::span<const std::string_view> arguments) {
+  constexpr std::size_t kShortestName = std::string_view("subscribe").size();
+  return arguments[0].size() >= kShortestName && command_of(arguments).changes_subscriptions();
+}
+
 // RESET goes to the own shard whatever precedes it, so it is always a group of its own.
 bool is_reset(std::span<const std::string_view> arguments) {
   return arguments.size() == 1 && commands::equals_ignoring_case(arguments[0], "reset");
@@ -67,18 +72,22 @@ bool is_reset(std::span<const std::string_view> arguments) {
 
 }  // namespace
 
-std::optional<RequestGroup> RequestGrouper::next() {
+std::optional<RequestGroup> RequestGrouper::next(bool joins_subscriptions) {
   RequestGroup group;
   bool complete = false;
-  while (!complete && !malformed_) {
+  while ((!complete || (joins_subscriptions && group.only_subscriptions)) && !malformed_) {
     const std::string_view left = rest();
     const resp::RequestParser::Outcome outcome = parser_.parse(left);
     malformed_ = outcome == resp::RequestParser::Outcome::kError;
     if (malformed_) break;
     if (outcome == resp::RequestParser::Outcome::kRequest && group.count > 0 && is_reset(parser_.arguments())) break;
+    const bool subscribes = outcome == resp::RequestParser::Outcome::kRequest && (complete || group.count == 0) &&
+                            !in_transaction_ && changes_subscriptions(parser_.arguments());
+    if (outcome == resp::RequestParser::Outcome::kRequest && complete && !subscribes) break;
     begin_ += parser_.consumed();
     if (outcome != resp::RequestParser::Outcome::kRequest) break;
     const std::string_view raw = left.substr(0, parser_.consumed());
+    group.only_subscriptions = subscribes;
     complete = add(group, parser_.arguments(), raw);
     if (raw.size() > kCopiedRequestMax) move_request(group, raw.size());
     if (std::exchange(isolates_next_, false)) break;

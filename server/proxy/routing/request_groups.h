@@ -42,6 +42,7 @@ struct RequestGroup {
   bool batchable = false;     // it behaves the same inside a transaction that is split by shard
   bool may_write = false;
   bool has_script = false;
+  bool only_subscriptions = false;      // all its requests are of the SUBSCRIBE family
   bool has_client_id = false;           // the client has sent CLIENT ONCE
   bool has_transaction = false;         // or a part of one
   std::optional<ReplyMode> reply_mode;  // that this CLIENT REPLY or RESET sets
@@ -76,8 +77,9 @@ class RequestGrouper {
  public:
   void append(std::string_view bytes) { append_to(input_, bytes); }
   [[nodiscard]] std::size_t trim(std::size_t kept) { return trim_buffer(input_, kept); }
-  // Returns the next group, or nothing if no complete request is left.
-  [[nodiscard]] std::optional<RequestGroup> next();
+  // Returns the next group, or nothing if no complete request is left. With `joins_subscriptions`, consecutive changes
+  // of subscriptions form one group, and so take one round trip.
+  [[nodiscard]] std::optional<RequestGroup> next(bool joins_subscriptions = false);
   // Corrects the assumption that every MULTI has succeeded.
   void set_in_transaction(bool open) { in_transaction_ = open; }
 

@@ -183,7 +183,7 @@ void RequestRouter::form_groups() {
   }
   // The next requests may depend on how an exclusive group ends.
   while (groups_.size() < kGroupsMax && (groups_.empty() || !groups_.back().exclusive)) {
-    std::optional<RequestGroup> group = grouper_.next();
+    std::optional<RequestGroup> group = grouper_.next(groups_.empty() && replies_.shows_all());
     if (!group) return;
     group->bytes_sent = std::exchange(incomplete_bytes_sent_, 0);
     if (group->bytes_sent > 0) {
@@ -317,6 +317,8 @@ ShardId RequestRouter::shard_for(const RequestGroup& group) const {
 // A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
 bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
   if (ids_.holds_next_group()) return false;
+  // Its scripts may publish on other shards, which would overtake the messages that this shard is still forwarding.
+  if (group.has_transaction && group.has_script && group.spans_shards) return false;
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
   if (routes_.orders_across_shards()) return shard == last_shard_;
   if (routes_version_ != routes_.version()) return false;  // a request for the same slot may be at its previous owner
@@ -378,9 +380,15 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
     --group.replies_to_skip;
     return;
   }
-  reply_bytes_ += reply.size();
   // The last messages of a subscription must precede the reply that ends it.
-  if (&group == exclusive_ && !group.command->has(commands::kSubscribes)) replies_.release_pushes();
+  if (group.only_subscriptions && !group.replies.empty()) {
+    const std::string messages = replies_.take_pushes();
+    reply_bytes_ += messages.size();
+    group.replies.back() += messages;
+  } else if (&group == exclusive_ && (group.only_subscriptions || !group.command->has(commands::kSubscribes))) {
+    replies_.release_pushes();
+  }
+  reply_bytes_ += reply.size();
   if (shards_to_answer_ > 0) {
     to_all_.add(shard, std::move(reply));
     if (--shards_to_answer_ > 0) return;
@@ -483,7 +491,9 @@ void RequestRouter::deliver() {
   }
   if (in_flight_ == 0 && groups_.empty()) reply_bytes_ = 0;  // some replies are replaced, or their groups sent again
   // An invalidation must not overtake the reply that it invalidates.
-  const auto is_answered = [](const RequestGroup& group) { return group.progress == Progress::kAnswered; };
+  const auto is_answered = [](const RequestGroup& group) {
+    return group.progress == Progress::kAnswered || (group.only_subscriptions && !group.replies.empty());
+  };
   if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
 }
 

@@ -73,7 +73,7 @@ MessagePosition MessageBacklog::first_since(std::uint64_t clock_ms) const {
     if (message.clock_ms < clock_ms) first = message.position.next();
     return message.clock_ms < clock_ms;
   });
-  return first;
+  return first.is_between_entries() ? first : MessagePosition::after_entry(first.index);
 }
 
 void MessageBacklog::read(const MessagePosition& from, const std::function<bool(const LoggedMessage&)>& take) const {

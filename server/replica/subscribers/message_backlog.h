@@ -35,7 +35,7 @@ class MessageBacklog {
 
   // Returns true if no message at or after this position was dropped.
   [[nodiscard]] bool reaches(const MessagePosition& position) const { return position >= begin_; }
-  // Returns a position from which the backlog has only messages of that time or later.
+  // Returns a position between entries from which the backlog has only messages of that time or later.
   [[nodiscard]] MessagePosition first_since(std::uint64_t clock_ms) const;
   // Passes the messages from `from` on to `take`, until it returns false.
   void read(const MessagePosition& from, const std::function<bool(const LoggedMessage&)>& take) const;

@@ -135,7 +135,7 @@ bool PubSub::accepts(Session& session, MessageCursor* cursor, const Delivery& de
   if (delivery.tls && session.client_uses_tls() != *delivery.tls) return false;
   const MessagePosition& position = delivery.message.position;
   if (cursor == nullptr || position.index == 0) return true;
-  if (cursor->state != delivery.cursors) return false;
+  if (cursor->state != delivery.cursors || (cursor->pause_at && position >= *cursor->pause_at)) return false;
   if (cursor->state == MessageCursor::State::kReplaying && session.unsent() > kReplayUnsentMax) {
     cursor->advance_to(position);
     cursor->state = MessageCursor::State::kBehind;

@@ -88,8 +88,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   } else if (const auto position = protocol::parse<protocol::SetPosition>(arguments)) {
     subscribers_.set_position(session, *position);
     return reply.ok();
-  } else if (protocol::parse<protocol::ReplayMessages>(arguments)) {
-    subscribers_.replay(session);
+  } else if (const auto replay = protocol::parse<protocol::ReplayMessages>(arguments)) {
+    subscribers_.replay(session, *replay);
     return reply.ok();
   } else if (const auto missed = protocol::parse<protocol::CheckMissed>(arguments)) {
     return missed_messages(session, *missed) ? reply.error("ERR The subscriber has missed a message") : reply.ok();

@@ -19,6 +19,12 @@ using CursorState = MessageCursor::State;
 // has been replaced.
 constexpr std::uint64_t kPositionInterval_us = 1'000'000;
 constexpr std::uint64_t kReportsPerBacklog = 8;
+// A proxy needs a few round trips to send the changes of subscriptions that have waited for a leader.
+constexpr std::uint64_t kReplayPause_us = 50'000;
+
+bool is_returning(const Session& session) {
+  return session.proxy.cursor() != nullptr && session.proxy.cursor()->state == CursorState::kBehind;
+}
 
 }  // namespace
 
@@ -46,8 +52,14 @@ void ProxiedSubscribers::follow(Session& session) {
 
 // The position precedes the confirmation, so that the next leader replays nothing from before the subscription.
 bool ProxiedSubscribers::hold(Session& session, const commands::Command& command) {
+  const bool is_of_proxy = command.id == commands::CommandId::kClientProxied;
+  if (!is_of_proxy && !command.changes_subscriptions() && paused_.erase(session.id()) != 0) {
+    replay(session);
+    return true;
+  }
   const bool is_exec = command.id == commands::CommandId::kExec;
-  if (is_exec ? !session.transaction.subscribes : !command.has(commands::kSubscribes)) return false;
+  const bool subscribes = is_exec ? session.transaction.subscribes : command.has(commands::kSubscribes);
+  if (!subscribes && !(is_of_proxy && is_returning(session))) return false;
   if (is_ready_for(session)) {
     report_position(session);
     return false;
@@ -62,17 +74,18 @@ bool ProxiedSubscribers::hold(Session& session, const commands::Command& command
 bool ProxiedSubscribers::is_ready_for(const Session& session) const {
   if (!group_.leading()) return true;
   if (state_.applied_term() != group_.raft()->term()) return !group_.takes_writes() && !state_.replaying();
-  const MessageCursor* const cursor = session.proxy.cursor();
-  const bool returns = cursor != nullptr && cursor->state == CursorState::kBehind;
-  if (!returns || !events_.any_enabled() || !group_.expires_actively()) return true;
+  if (!is_returning(session) || !events_.any_enabled() || !group_.expires_actively()) return true;
   const std::uint64_t next_expiry_ms = state_.store()->next_deadline(true);
   return next_expiry_ms == 0 || next_expiry_ms >= term_start_ms_;
 }
 
+void ProxiedSubscribers::report_position(Session& session, const MessagePosition& position) {
+  if (session.proxy.cursor()->advance_to(position)) pushes_.send(session, protocol::encode_position(position));
+}
+
 void ProxiedSubscribers::report_position(Session& session) {
-  MessageCursor* const cursor = session.proxy.cursor();
-  if (cursor == nullptr || cursor->state != CursorState::kLive || !cursor->advance_to(end_of_log())) return;
-  pushes_.send(session, protocol::encode_position(cursor->sent.position));
+  const MessageCursor* const cursor = session.proxy.cursor();
+  if (cursor != nullptr && cursor->state == CursorState::kLive) report_position(session, end_of_log());
 }
 
 void ProxiedSubscribers::report_positions() {
@@ -95,10 +108,15 @@ void ProxiedSubscribers::set_position(Session& session, const protocol::SetPosit
   if (planted::is(planted::Bug::kMessageSkipped)) cursor.advance_to(end_of_log());
 }
 
-void ProxiedSubscribers::replay(Session& session) {
+// A client may rely on a SUBSCRIBE whose confirmation it has not awaited, as Celery does. One that has waited for a
+// leader therefore takes effect before the messages that were logged meanwhile.
+void ProxiedSubscribers::replay(Session& session, const protocol::ReplayMessages& request) {
   MessageCursor* const cursor = session.proxy.cursor();
   if (cursor == nullptr) return;
   if (cursor->sent.position.index == 0) cursor->advance_to(backlog_.first_since(cursor->subscribed_at_ms));
+  if (request.changes_waited_ms) {
+    cursor->pause_at = backlog_.first_since(excess(group_.clock_ms() + 1, *request.changes_waited_ms));
+  }
   cursor->state = CursorState::kBehind;
   session.hold(Hold::kOutcome);
   behind_.insert(session.id());
@@ -148,17 +166,33 @@ void ProxiedSubscribers::catch_up() {
   for (Session* const session : replaying) {
     MessageCursor& cursor = *session->proxy.cursor();
     if (cursor.state != CursorState::kReplaying) continue;
-    if (unread) {
-      cursor.advance_to(*unread);
-      cursor.state = CursorState::kBehind;
-      replay_is_unfinished_ = true;
+    if (!unread || (cursor.pause_at && *unread >= *cursor.pause_at)) {
+      end_replay(*session);
       continue;
     }
-    cursor.state = CursorState::kLive;
-    report_position(*session);
-    behind_.erase(session->id());
-    ready_.resume(*session, Hold::kOutcome);
+    cursor.advance_to(*unread);
+    cursor.state = CursorState::kBehind;
+    replay_is_unfinished_ = true;
   }
+}
+
+void ProxiedSubscribers::end_replay(Session& session) {
+  MessageCursor& cursor = *session.proxy.cursor();
+  const std::optional<MessagePosition> pause_at = std::exchange(cursor.pause_at, std::nullopt);
+  cursor.state = pause_at ? CursorState::kBehind : CursorState::kLive;
+  if (pause_at) paused_[session.id()] = now_.monotonic_us + kReplayPause_us;
+  report_position(session, pause_at.value_or(end_of_log()));
+  behind_.erase(session.id());
+  ready_.resume(session, Hold::kOutcome);
+}
+
+void ProxiedSubscribers::end_pauses() {
+  std::erase_if(paused_, [this](const auto& pause) {
+    Session* const session = sessions_.find(pause.first);
+    if (session != nullptr && now_.monotonic_us < pause.second) return false;
+    if (session != nullptr) replay(*session);
+    return true;
+  });
 }
 
 void ProxiedSubscribers::close(Session& session) {
@@ -193,6 +227,7 @@ void ProxiedSubscribers::turn() {
     if (session != nullptr) ready_.resume(*session, Hold::kOutcome);
     return true;
   });
+  end_pauses();
   replay_is_unfinished_ = false;
   if (!behind_.empty() && !group_.leading()) send_away();
   if (!behind_.empty()) catch_up();

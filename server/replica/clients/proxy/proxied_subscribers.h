@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -23,10 +24,10 @@ class ProxiedSubscribers {
   // These three functions handle the proxy's requests. `follow` is for BeginSession.
   void follow(Session& session);
   void set_position(Session& session, const protocol::SetPosition& request);
-  void replay(Session& session);
+  void replay(Session& session, const protocol::ReplayMessages& request = {});
 
-  // Call it before each command of a proxied client. Holds the session and returns true if the command may subscribe,
-  // and this leader has yet to apply the messages of earlier terms.
+  // Call it before each command of a proxied client. Holds the session and returns true if the command must wait for
+  // older messages: for those of earlier terms to be applied, or for those that the subscriber lacks to be sent.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command);
 
   // The first entry of a term was applied.
@@ -43,10 +44,13 @@ class ProxiedSubscribers {
  private:
   [[nodiscard]] MessagePosition end_of_log() const { return MessagePosition::after_entry(state_.applied().value); }
   [[nodiscard]] bool is_ready_for(const Session& session) const;
+  void report_position(Session& session, const MessagePosition& position);
   void report_position(Session& session);
   void report_positions();
   void catch_up();
   [[nodiscard]] std::vector<Session*> begin_replay();
+  void end_replay(Session& session);
+  void end_pauses();
   void close(Session& session);
   void send_away();
 
@@ -65,6 +69,8 @@ class ProxiedSubscribers {
   std::vector<SessionId> awaiting_term_;
   std::uint64_t term_start_ms_ = 0;
   std::set<SessionId> behind_;  // held until they have caught up
+  // The subscribers whose replay is paused, and the time at which it continues.
+  std::map<SessionId, std::uint64_t> paused_;
   bool replay_is_unfinished_ = false;
 
   // When the subscribers' positions were last reported.

@@ -13,8 +13,6 @@ constexpr std::uint64_t kProgressInterval_us = 100'000;
 // A batch is sent again after this time, because the home shard's leader may hang.
 constexpr std::uint64_t kForwardAgain_us = 500'000;
 constexpr std::uint64_t kSlowestForwardedBytesPerUs = 2;
-// Replies wait for the home shard at least this long.
-constexpr std::uint64_t kHomePatienceMin_us = 3'000'000;
 
 }  // namespace
 
@@ -78,7 +76,8 @@ void MessageForwarder::send_batch() {
     is_sending_ = false;
   };
   is_sending_ = true;
-  const std::uint64_t patience_us = std::max(failover_us(settings_), kHomePatienceMin_us);
+  // Replies wait for the home shard as long as a PUBLISH would.
+  const std::uint64_t patience_us = std::max(failover_us(settings_), ShardCalls::kPatience_us);
   calls_.repeat({ShardCalls::kHome, request, patience_us + transfer_us, kForwardAgain_us + transfer_us}, answered);
 }
 
