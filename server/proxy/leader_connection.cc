@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 namespace redraft::proxy {
 namespace {
@@ -44,6 +45,7 @@ void LeaderConnection::start() {
 }
 
 void LeaderConnection::on_data(std::string_view bytes) {
+  prefetch(this, sizeof(*this));  // the connections of many subscribers do not fit into the CPU cache
   dial_.finish();
   client_.schedule();
   trusted_ms_ = upstream_.host.now_ms();

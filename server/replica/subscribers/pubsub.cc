@@ -1,5 +1,6 @@
 #include "server/replica/subscribers/pubsub.h"
 
+#include "base/prefetch.h"
 #include "server/commands/glob.h"
 
 namespace redraft::replica {
@@ -151,7 +152,9 @@ std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
     std::string bytes;
     std::size_t position_size = 0;
-    for (const auto& [id, session] : sessions) {
+    for (auto next = sessions.begin(); next != sessions.end();) {
+      Session* const session = (next++)->second;
+      if (next != sessions.end()) prefetch(&next->second->proxy, sizeof(session->proxy));
       if (session->writer().protocol() != protocol) continue;
       MessageCursor* const cursor = session->proxy.cursor();
       if (!accepts(*session, cursor, delivery)) continue;

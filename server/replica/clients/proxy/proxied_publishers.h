@@ -20,10 +20,8 @@ class ProxiedPublishers {
         pushes_(pushes),
         events_(events) {}
 
-  // A leader that refuses writes still relays messages.
-  [[nodiscard]] bool logs_publish(const Session& session) const {
-    return events_.has_guarantee(session) && group_.takes_writes() && !state_.disputed();
-  }
+  // A leader that refuses writes, or whose followers will soon be unable to store them, still relays messages.
+  [[nodiscard]] bool logs_publish(const Session& session) const;
 
   // Call it when a command was applied, whose reply begins at this offset of the session's output.
   void applied(Session& session, std::size_t reply_begin);
