@@ -34,11 +34,6 @@ def tcp_counters(proxy, node, name):
     return [int(match[1]) if match else 0 for match in found]
 
 
-def await_heartbeats(proxy, node):
-    before = sum(tcp_counters(proxy, node, "data_segs_in"))
-    wait_for(lambda: sum(tcp_counters(proxy, node, "data_segs_in")) >= before + 8, "heartbeats")
-
-
 class Faults(unittest.TestCase):
     def setUp(self):
         self.rng = random.Random(SEED)
@@ -107,7 +102,7 @@ class Faults(unittest.TestCase):
         proxy.signal(signal.SIGCONT)
         self.assertEqual(worker.read().plain(), [b"queue", b"job"])
 
-    def test_a_subscriber_stays_if_no_message_came_since_the_leader_hung(self):
+    def test_a_subscriber_stays_if_a_hung_leader_wakes_as_it_is_replaced(self):
         cluster = self.enterContext(Cluster(short_timeout=True))
         proxy = self.enterContext(StandaloneProxy(cluster.nodes))
         subscriber, publisher = self.enterContext(proxy.connect()), self.enterContext(proxy.connect())
@@ -115,12 +110,8 @@ class Faults(unittest.TestCase):
         for number in range(3):
             publisher.ask("PUBLISH", "news", number)
             self.assertEqual(subscriber.read().plain(), [b"message", b"news", b"%d" % number])
-            leader = cluster.wait_leader()
-            await_heartbeats(proxy, leader)  # they prove that the subscriber has missed nothing
-            leader.signal(signal.SIGSTOP)
-            wait_for(lambda: publisher.ask("DBSIZE") == 0, "new leader")
+            fail_leader(cluster, cluster.nodes, None, PAUSE)
             self.assertEqual(subscriber.ask("PING"), [b"pong", b""])
-            leader.signal(signal.SIGCONT)
 
     def test_a_node_that_comes_back_as_a_cluster_of_its_own_gets_no_client(self):
         cluster = self.enterContext(Cluster(short_timeout=True))

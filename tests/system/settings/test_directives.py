@@ -281,6 +281,7 @@ ELSEWHERE = {
     "tests/system/membership/test_moving.py": "cluster-announce-port",
     "tests/system/membership/test_placement.py": "availability-zone leader-priority",
     "tests/system/packages/test_container.py": "protected-mode",
+    "tests/system/proxy/test_messages.py": "proxy-publish pubsub-backlog-size",
     "tests/system/proxy/test_redirect_mode.py": "redirect-mode",
     "tests/system/proxy/test_standalone.py": "proxy-secret",
     "tests/system/settings/configured.py": "bind dir initial-cluster join node-id port proxy-port proxy-unixsocket "

@@ -112,7 +112,7 @@ class OneGroup(WithTools):
             node, = cluster.nodes
             node.http_port = http_port
             chosen = {"maxmemory-policy": "allkeys-lru", "import-mode": "yes", "proxy-pipeline-order": "shard",
-                      "proxy-retry-writes": "no", "audit-interval": "0", "read-mode": "stale"}
+                      "proxy-retry-writes": "no", "proxy-publish": "relay", "audit-interval": "0", "read-mode": "stale"}
             node.ask("CONFIG", "SET", "maxmemory", "1gb", *(word for pair in chosen.items() for word in pair))
             self.assertIn("healthy", self.admin(node, "status"))
             set_for_all(node, "appendfsync", "no")
