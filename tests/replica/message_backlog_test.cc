@@ -43,10 +43,11 @@ TEST(MessageBacklog, HasEveryMessageFromEachPositionThatItReaches) {
     MessageBacklog backlog;
     backlog.reset(0);
     std::vector<Added> all;
-    for (std::uint64_t index = 1; index <= 200; index += random.below(2)) {
-      if (all.empty() || random.chance(1, 100)) backlog.set_limit(random.below(100'000));
-      const std::size_t size = random.chance(1, 50) ? random.below(50'000) : random.below(200);
-      all.push_back(add(backlog, index, random.chance(1, 2), random.letters(size)));
+    for (std::uint64_t index = 1; index <= 200; index += random.below(2U)) {
+      if (all.empty() || random.below(100U) == 0) backlog.set_limit(random.below(100'000U));
+      const std::size_t size = random.below(50U) == 0 ? random.below(50'000U) : random.below(200U);
+      const auto letter = static_cast<char>('a' + random.below(26U));
+      all.push_back(add(backlog, index, random.below(2U) == 0, std::string(size, letter)));
       ASSERT_LE(backlog.bytes(), backlog.limit());
       const auto from =
           all.end() - static_cast<std::ptrdiff_t>(1 + random.below(std::min<std::size_t>(all.size(), 40)));

@@ -177,7 +177,8 @@ class Relayed(LinkTest):
                 worker.result()
         self.assertEqual(self.cluster.term_and_leader(), term)
 
-    def test_a_reset_closes_only_the_subscribers_that_have_missed_a_message(self):
+    def test_a_reset_closes_only_the_subscribers_that_have_missed_a_relayed_message(self):
+        self.admin.ask("CONFIG", "SET", "proxy-publish", "relay")
         quiet, missing = self.connect(), self.connect()
         quiet.ask("SUBSCRIBE", "quiet")
         missing.ask("SUBSCRIBE", "missing")

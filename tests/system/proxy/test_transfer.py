@@ -224,7 +224,10 @@ class Transfer(unittest.TestCase):
         self.assertGreaterEqual(number, 100)
         wait_for(lambda: self.cluster.wait_leader() is not self.leader, "transfer")
 
-    def test_a_subscriber_is_closed_only_if_it_may_have_missed_a_message(self):
+    def test_a_subscriber_is_closed_only_if_it_may_have_missed_a_relayed_message(self):
+        for node in self.cluster.nodes:
+            with node.connect() as direct:
+                direct.ask("CONFIG", "SET", "proxy-publish", "relay")
         by_pattern, unaffected = self.connect(), self.connect()
         self.client.ask("SUBSCRIBE", "news")
         by_pattern.ask("PSUBSCRIBE", "n*")
