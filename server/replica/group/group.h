@@ -180,6 +180,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool room_for(std::size_t size) const;
   [[nodiscard]] bool may_close() const override;
   [[nodiscard]] bool takes_writes() const { return log_.takes_writes(); }
+  [[nodiscard]] bool quorum_has_space() const { return log_.quorum_has_space(); }
   [[nodiscard]] bool disk_full() const override { return log_.disk_full(); }
   // Proposes the batches that are due, and asks Raft for the next ReadIndex round.
   void close_due_batches();

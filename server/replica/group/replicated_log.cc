@@ -240,6 +240,15 @@ void ReplicatedLog::report_repaired() const {
                                             kRepairTimeouts));
 }
 
+bool ReplicatedLog::quorum_has_space() const {
+  return raft::is_quorum(raft_->configuration(), [&](raft::NodeId node) {
+    return std::ranges::none_of(raft_->progress(), [&](const raft::Progress& follower) {
+      const bool has_answered = follower.match_index.value != 0;
+      return follower.node == node && has_answered && !follower.has_room;
+    });
+  });
+}
+
 // Detects that this leader's proposals have stopped committing although a quorum answers. The cause must be that the
 // disks of a majority are full or stuck. While no quorum answers, writes wait for it or for the leader to step down.
 void ReplicatedLog::watch_progress(bool leads, Time now) {

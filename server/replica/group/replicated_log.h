@@ -79,6 +79,8 @@ class ReplicatedLog {
   [[nodiscard]] std::uint64_t refusing_writes_since_us() const {
     return disk_full_ ? disk_full_since_us_ : progress_us_;
   }
+  // Returns false if so many followers report a full disk that proposals will stall once the disk reserves are used up.
+  [[nodiscard]] bool quorum_has_space() const;
   // Checks whether this leader's proposals are being committed at all. Call it once per event loop iteration.
   void watch_progress(bool leads, Time now);
 

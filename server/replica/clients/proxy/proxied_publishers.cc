@@ -4,27 +4,9 @@
 #include <utility>
 
 #include "base/planted.h"
-#include "raft/quorum.h"
 #include "server/proxy_protocol/notes.h"
 
 namespace redraft::replica {
-namespace {
-
-// A follower reports a full disk when it begins to use its disk reserve, so the entries in flight can still commit.
-bool quorum_has_disk_space(const raft::Raft& raft) {
-  return raft::is_quorum(raft.configuration(), [&](raft::NodeId node) {
-    return std::ranges::none_of(raft.progress(), [&](const raft::Progress& follower) {
-      return follower.node == node && follower.match_index.value != 0 && !follower.has_room;
-    });
-  });
-}
-
-}  // namespace
-
-bool ProxiedPublishers::logs_publish(const Session& session) const {
-  return events_.has_guarantee(session) && group_.takes_writes() && !state_.disputed() &&
-         quorum_has_disk_space(*group_.raft());
-}
 
 void ProxiedPublishers::applied(Session& session, std::size_t reply_begin) {
   const std::uint64_t number = state_.outbox().added();

@@ -21,7 +21,9 @@ class ProxiedPublishers {
         events_(events) {}
 
   // A leader that refuses writes, or whose followers will soon be unable to store them, still relays messages.
-  [[nodiscard]] bool logs_publish(const Session& session) const;
+  [[nodiscard]] bool logs_publish(const Session& session) const {
+    return events_.has_guarantee(session) && group_.takes_writes() && group_.quorum_has_space() && !state_.disputed();
+  }
 
   // Call it when a command was applied, whose reply begins at this offset of the session's output.
   void applied(Session& session, std::size_t reply_begin);
