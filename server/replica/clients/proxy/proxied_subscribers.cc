@@ -113,7 +113,7 @@ void ProxiedSubscribers::set_position(Session& session, const protocol::SetPosit
 void ProxiedSubscribers::replay(Session& session, const protocol::ReplayMessages& request) {
   MessageCursor* const cursor = session.proxy.cursor();
   if (cursor == nullptr) return;
-  if (cursor->sent.position.index == 0) cursor->advance_to(backlog_.first_since(cursor->subscribed_at_ms));
+  if (cursor->sent.position.index == 0) report_position(session, backlog_.first_since(cursor->subscribed_at_ms));
   if (request.changes_waited_ms) {
     cursor->pause_at = backlog_.first_since(excess(group_.clock_ms() + 1, *request.changes_waited_ms));
   }
