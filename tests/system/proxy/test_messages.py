@@ -228,7 +228,8 @@ class Backlog(OneSubscriber):
                 self.assertEqual(next_text(self.subscriber), text)
         self.assertLessEqual(backlog_bytes(leader_of(self.cluster.nodes)), 1 << 20)
         self.assertIn("pubsub-backlog-size", self.cluster.log_tails())
-        wait_for(lambda: any(count for name, count in self.proxy.metrics().items() if "missed_message" in name), "count")
+        wait_for(lambda: any(count for name, count in self.proxy.metrics().items() if "missed_message" in name),
+                 "the metric")
 
     def test_a_quiet_subscriber_stays_while_others_fill_the_backlog(self):
         self.start(Cluster(options=("--pubsub-backlog-size", "1mb"), short_timeout=True))

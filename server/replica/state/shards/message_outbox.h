@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/store/breather.h"
 #include "server/store/shard_state.h"
 
 // Proxied clients subscribe at the home shard, but their transactions and scripts publish on the shard of their keys.
