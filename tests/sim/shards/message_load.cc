@@ -265,11 +265,11 @@ void MessageLoad::check() {
         std::ranges::move(copies_for(listener.requests, message), std::back_inserter(logged));
       }
       const std::set<std::string> known(logged.begin(), logged.end());
-      const auto rest =
-          std::ranges::stable_partition(unexplained, [&](const auto& one) { return known.contains(one); });
-      const std::string fault = compare_with_log({unexplained.begin(), rest.begin()}, logged, owed, is_closed);
+      const auto rest = std::stable_partition(unexplained.begin(), unexplained.end(),
+                                              [&](const auto& one) { return known.contains(one); });
+      const std::string fault = compare_with_log({unexplained.begin(), rest}, logged, owed, is_closed);
       stage_.require(fault.empty(), name + " " + fault);
-      unexplained.erase(unexplained.begin(), rest.begin());
+      unexplained.erase(unexplained.begin(), rest);
     }
     if (!unexplained.empty()) stage_.require(false, name + " gets '" + unexplained.front() + "', which no log has");
   }
