@@ -255,9 +255,9 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
         collected_ = std::exchange(stream_.partial, {});
         take(collected_);
         std::string().swap(collected_);
-      } else if (stream_.partial.size() >
-                 std::max(kWholeMax, session_.active() || routed_ ? limits_.whole_reply_max : 0)) {
-        begin_passing();
+      } else {
+        const bool wants_whole = session_.active() || routed_ || position_.expects_message();
+        if (stream_.partial.size() > std::max(kWholeMax, wants_whole ? limits_.whole_reply_max : 0)) begin_passing();
       }
     }
   }
