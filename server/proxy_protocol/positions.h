@@ -27,8 +27,8 @@ struct MessagePosition {
   friend auto operator<=>(const MessagePosition&, const MessagePosition&) = default;
 };
 
-// What a subscriber has been sent: all messages before `position`, and some copies of the message at that position. It
-// gets one copy for each subscription that matches.
+// The delivery progress of a subscriber. The subscriber has all messages before `position`, and `copies` copies of the
+// message at `position`. A message is delivered once for each subscription that matches it.
 struct MessageProgress {
   MessagePosition position = {};
   std::uint64_t copies = 0;

@@ -199,7 +199,7 @@ void ShardServices::admin_entry_applied(const Caller& origin, std::string_view r
 // ---- PUBLISH
 
 void ShardServices::publish(const Relay::Message& message, std::optional<MessageRoute> route) {
-  // Of all the members that apply an entry, the one that proposed it relays its messages.
+  // Every node applies the entry, but only the leader that proposed it relays its messages.
   if (!several() || (route && node_.group().state().applied_term().value != led_term_)) return;
   const auto& [sharded, channel, text] = message;
   const bool is_forwarded = route == MessageRoute::kToHomeShard;
