@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/prefetch.h"
 
 namespace redraft::proxy {
 namespace {
@@ -45,20 +44,20 @@ void LeaderConnection::start() {
 }
 
 void LeaderConnection::on_data(std::string_view bytes) {
-  prefetch(this, sizeof(*this));  // the connections of many subscribers do not fit into the CPU cache
   dial_.finish();
-  client_.schedule();
   trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   try {
-    if (upstream_.memory.is_short() && !client_.count_memory()) return leader_->read(false);
-    proxied_.set_client_unread(client_.unread());
-    proxied_.from_leader(bytes);
+    const bool is_open = !upstream_.memory.is_short() || client_.count_memory();
+    if (is_open) proxied_.set_client_unread(client_.unread());
+    const bool only_messages = is_open && proxied_.from_leader(bytes);
+    if (!is_open || !reads()) leader_->read(false);
+    if (only_messages && !upstream_.memory.is_short()) return client_.schedule_write();
   } catch (const std::exception& error) {
     leader_->read(false);
-    return client_.close_now(error);
+    client_.close_now(error);
   }
-  if (!reads()) leader_->read(false);
+  client_.schedule();
 }
 
 bool LeaderConnection::reads() const {

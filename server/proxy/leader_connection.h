@@ -23,6 +23,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
     virtual ~Client() = default;
     // Asks for a call of `follow_leader` and `exchange` at the end of this event loop iteration.
     virtual void schedule() = 0;
+    // Asks only for a write of the client's output.
+    virtual void schedule_write() = 0;
     // Returns false if the client has been closed for lack of memory.
     [[nodiscard]] virtual bool count_memory() = 0;
     // Returns true if more of the connection's long, incomplete reply may be received now.

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/prefetch.h"
-
 namespace redraft::proxy {
 
 std::string report_value(std::string text) {
@@ -34,7 +32,6 @@ void Proxy::end_turn() {
     upstream_.links.step();
     // The list can grow during the loop, when a client's write fails.
     for (std::size_t i = 0; i < scheduled.size(); ++i) {
-      if (i + 1 < scheduled.size()) prefetch(scheduled[i + 1], sizeof(ProxyClient));
       ProxyClient& client = *scheduled[i];
       client.process();
       if (!client.done()) continue;

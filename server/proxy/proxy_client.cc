@@ -9,7 +9,7 @@ namespace redraft::proxy {
 namespace {
 
 constexpr std::uint64_t kIdleAfter_ms = 1000;
-constexpr std::size_t kUncountedInputMax = 4096;
+constexpr std::size_t kUncountedMax = 4096;
 constexpr std::size_t kTurnBacklogMax = std::size_t{1} << 20;  // of a long request that waits for its leader
 constexpr std::size_t kLeaderlessTurnMax = std::size_t{16} << 20;
 constexpr std::uint64_t kStalledMax_ms = 5'000;
@@ -52,7 +52,7 @@ void ProxyClient::on_data(std::string_view bytes) {
     return close_now(error);
   }
   // Less than this changes no limit before the end of the event loop iteration, when all is counted.
-  const bool is_counted = bytes.size() <= kUncountedInputMax || count_memory();
+  const bool is_counted = bytes.size() <= kUncountedMax || count_memory();
   if (!is_counted || !takes_requests()) client_->read(false);
 }
 
@@ -66,6 +66,11 @@ void ProxyClient::on_end(multiplex::End end) {
 }
 
 void ProxyClient::schedule() {
+  has_events_ = true;
+  schedule_write();
+}
+
+void ProxyClient::schedule_write() {
   if (!std::exchange(scheduled_, true)) upstream_.scheduled.push_back(this);
 }
 
@@ -96,8 +101,9 @@ void ProxyClient::report_close() const {
 void ProxyClient::process() noexcept {
   scheduled_ = false;
   if (done_) return;
-  const std::uint64_t now_ms = upstream_.host.now_ms();
   try {
+    if (!std::exchange(has_events_, false) && write_messages()) return;
+    const std::uint64_t now_ms = upstream_.host.now_ms();
     for_each_leader([now_ms](LeaderConnection& leader) { leader.proxied().set_time(now_ms); });
     route_if_sharded();
     if (client_ended_) hang_up();
@@ -169,13 +175,7 @@ ProxiedConnection& ProxyClient::connect(ShardId shard) {
 void ProxyClient::exchange() {
   for_each_leader([](LeaderConnection& leader) { leader.exchange(); });
   const bool was_unread = unread();
-  if (client_gone_) {
-    side().output().clear();
-  } else {
-    const bool begins_write = !is_writing();
-    client_->write(side().output());
-    if (begins_write) write_size_ = client_->unsent();
-  }
+  write_output();
   if (const std::optional<std::uint64_t> began_us = side().finish_timing()) {
     upstream_.statistics.count_latency(upstream_.host.now_us() - *began_us);
   }
@@ -184,6 +184,21 @@ void ProxyClient::exchange() {
   apply_limits();
   if (!client_gone_) client_->read(takes_requests());
   for_each_leader([](LeaderConnection& leader) { leader.update_stream(); });
+}
+
+void ProxyClient::write_output() {
+  if (client_gone_) return side().output().clear();
+  const bool begins_write = !is_writing();
+  client_->write(side().output());
+  if (begins_write) write_size_ = client_->unsent();
+}
+
+// Returns true if a few messages were all the output, and the socket has taken them, so that no limit has changed.
+// The state of a thousand subscribers does not fit into the CPU cache, and this function reads little of it.
+bool ProxyClient::write_messages() {
+  if (side().output().size() > kUncountedMax) return false;
+  write_output();
+  return !is_writing();
 }
 
 // ---- Memory

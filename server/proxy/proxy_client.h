@@ -43,6 +43,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] std::size_t read_size_max() const override { return memory_.read_size_max(); }
 
   void schedule() override;
+  void schedule_write() override;
   [[nodiscard]] bool count_memory() override;
   [[nodiscard]] bool may_collect(const ProxiedConnection& connection) const override;
   void close_now(const std::exception& error) override;
@@ -62,6 +63,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void route_if_sharded();
   void hang_up();
   void exchange();
+  void write_output();
+  [[nodiscard]] bool write_messages();
   void apply_limits();
   void close_now(CloseReason reason, std::string_view detail = {});
   void check_for_stall(std::uint64_t now_ms);
@@ -85,6 +88,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   std::uint64_t receiving_ms_ = 0;  // the last time at which the client could not be expected to send
   std::string close_detail_;
   bool scheduled_ = false;
+  bool has_events_ = false;    // `process` has more to do than to write messages
   bool client_ended_ = false;  // the client will send no more input
   bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
   bool done_ = false;

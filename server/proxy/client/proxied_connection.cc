@@ -235,14 +235,16 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
 
 // ---- The leader's side
 
-void ProxiedConnection::from_leader(std::string_view bytes) {
+bool ProxiedConnection::from_leader(std::string_view bytes) {
   last_input_ms_ = now_ms_;
   gap_.received(bytes.size());
+  bool only_messages = stream_.scanner.ended();
   while (!bytes.empty() && !wants_another() && !client_.closing()) {
     if (replicates() || (stream_.scanner.ended() && !begin_reply(bytes.front()))) {
       client_.output().append(bytes);
-      return;
+      return false;
     }
+    only_messages = only_messages && (position_.expects_message() || bytes.front() == protocol::kPositionType);
     const std::string_view part = bytes.substr(0, stream_.scanner.scan(bytes));
     bytes.remove_prefix(part.size());
     if (stream_.long_reply != Stream::LongReply::kNone) {
@@ -261,9 +263,11 @@ void ProxiedConnection::from_leader(std::string_view bytes) {
       }
     }
   }
+  if (only_messages && bytes.empty() && stream_.scanner.ended() && !routed_) return true;
   if (sent_is_stale_ && queue_.empty()) rewind();
   send_requests();
   check_invariants();
+  return false;
 }
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.

@@ -118,7 +118,8 @@ class ProxiedConnection {
   // release has a `proof`.
   void connected(std::optional<LinkProof> proof = std::nullopt);
   [[nodiscard]] const Handshake& handshake() const { return handshake_; }
-  void from_leader(std::string_view bytes);
+  // Returns true if the bytes were only logged messages, so that nothing but the client's output has changed.
+  bool from_leader(std::string_view bytes);
   // Call this when the proxy abandons the connection because the node has been silent for too long. Everything
   // that the node had for the client at `complete_ms` has been received.
   void lost(std::uint64_t complete_ms = 0);
