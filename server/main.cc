@@ -142,6 +142,7 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();
+  if (const redraft::Status started = proxy->start(); !started.ok()) return started.error();
   server.use_proxy(
       {.error = [proxy] { return proxy->report().error; },
        .set_mode = [proxy, &settings](auto mode) { proxy->set_mode(mode, settings.values().shutdown_grace_ms()); },

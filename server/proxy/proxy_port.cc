@@ -284,14 +284,17 @@ ProxyPort::Report ProxyPort::Thread::report() const {
 Result<std::unique_ptr<ProxyPort>> ProxyPort::open(const Options& options, const net::SharedSettings& settings) {
   auto thread = std::make_unique<Thread>(options, settings);
   if (const Status listening = thread->listen(); !listening.ok()) return listening.error();
-  if (!thread->start())
-    return Error{ErrorCode::kIo, "Cannot start the thread of the proxy port: the system is out of threads or memory"};
   return std::unique_ptr<ProxyPort>(new ProxyPort(std::move(thread)));
 }
 
 ProxyPort::ProxyPort(std::unique_ptr<Thread> thread) : thread_(std::move(thread)) {}
 
 ProxyPort::~ProxyPort() = default;
+
+Status ProxyPort::start() {
+  if (thread_->start()) return Done{};
+  return Error{ErrorCode::kIo, "Cannot start the thread of the proxy port: the system is out of threads or memory"};
+}
 
 void ProxyPort::set_mode(replica::ProxyMode mode, std::uint64_t grace_ms) {
   thread_->set_mode(mode, grace_ms);

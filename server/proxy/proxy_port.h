@@ -30,13 +30,15 @@ class ProxyPort {
     std::string node;
     std::vector<std::string> nodes;
   };
-  // Opens the port and starts its thread. Error messages are written for the operator. `settings` must outlive the
+  // Opens the port. Error messages are written for the operator. `settings` must outlive the
   // port.
   [[nodiscard]] static Result<std::unique_ptr<ProxyPort>> open(const Options& options,
                                                                const net::SharedSettings& settings);
   ~ProxyPort();
   ProxyPort(const ProxyPort&) = delete;
   ProxyPort& operator=(const ProxyPort&) = delete;
+  // Starts the thread that serves the port.
+  [[nodiscard]] Status start();
 
   // The following functions may be called from any thread.
   //

@@ -71,7 +71,8 @@ Status Process::open(const ProxyPort::Options& options) {
   auto port = ProxyPort::open(options, shared_);
   if (!port.ok()) return port.error();
   port_ = std::move(port).value();
-  measure();
+  measure();  // the first report to the nodes already describes the process
+  if (const Status started = port_->start(); !started.ok()) return started;
   say::notice("The proxy may use {} of memory", http::size_text(static_cast<double>(view_.usable_memory_bytes)));
   if (const std::size_t clients_max = port_->report().clients_max; clients_max < settings_.values().maxclients) {
     say::warning("The limit on open files allows only {} clients, but maxclients is {}", clients_max,

@@ -138,6 +138,14 @@ class Status(unittest.TestCase):
         proxy.stop()
         wait_for(lambda: admin_tool.ask("status", at=node)["proxies"] == [], "no proxy")
 
+    def test_the_first_report_of_a_proxy_names_its_port(self):
+        cluster = self.enterContext(Cluster(1))
+        connection = self.enterContext(cluster.connect())
+        for number in range(5):
+            proxy = self.enterContext(StandaloneProxy(cluster.nodes, waits=False))
+            wait_for(lambda count=number: connection.ask("INFO", "proxies").count(b",clients=") > count, "the report")
+            self.assertIn(b"port=%d," % proxy.port, connection.ask("INFO", "proxies"))
+
     def test_the_problems_of_a_proxy(self):
         authority = Authority(Path(self.enterContext(tempfile.TemporaryDirectory())))
         authority.sign("server", days=3)
