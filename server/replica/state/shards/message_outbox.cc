@@ -16,6 +16,8 @@ namespace {
 constexpr std::string_view kOutboxRecord = "messages/outbox";
 // By shard, at the home shard: that shard's group, and the number of its last message that was published here.
 constexpr std::string_view kReceivedRecord = "messages/received/";
+// The home shard delivers a batch to all subscribers in one command.
+constexpr std::size_t kBatchMessagesMax = 512;
 
 }  // namespace
 
@@ -56,7 +58,9 @@ MessageBatch MessageOutbox::next_batch(std::size_t bytes_max) const {
   MessageBatch batch;
   batch.forwarded = confirmed_;
   batch.previous = std::max(confirmed_, dropped);
-  for (std::size_t i = batch.previous - dropped; i < messages_.size() && batch.messages.size() < bytes_max; ++i) {
+  const std::size_t first = batch.previous - dropped;
+  const std::size_t end = std::min(messages_.size(), first + kBatchMessagesMax);
+  for (std::size_t i = first; i < end && batch.messages.size() < bytes_max; ++i) {
     batch.messages += messages_[i];
     ++batch.count;
   }
