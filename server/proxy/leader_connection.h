@@ -32,6 +32,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
     // Closes the client without writing its remaining output.
     virtual void close_now(const std::exception& error) = 0;
     [[nodiscard]] virtual bool unread() const = 0;
+    [[nodiscard]] virtual bool is_between_requests() const = 0;
   };
 
   LeaderConnection(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream);

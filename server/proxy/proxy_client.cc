@@ -128,8 +128,7 @@ bool ProxyClient::is_dismissed() const {
 
 // Some libraries resend a whole pipeline if a part of it is not answered, so a client gets time to become idle.
 bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
-  bool stops = side().stopped() || now_ms >= upstream_.dismissal->cutoff_ms ||
-               (router_ ? router_->is_between_requests() : own_.proxied().is_between_requests());
+  bool stops = side().stopped() || now_ms >= upstream_.dismissal->cutoff_ms || is_between_requests();
   for_each_leader([&](LeaderConnection& leader) {
     ProxiedConnection& proxied = leader.proxied();
     stops = stops || proxied.has_blocked();

@@ -48,6 +48,9 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool may_collect(const ProxiedConnection& connection) const override;
   void close_now(const std::exception& error) override;
   [[nodiscard]] bool unread() const override;
+  [[nodiscard]] bool is_between_requests() const override {
+    return router_ ? router_->is_between_requests() : own_.proxied().is_between_requests();
+  }
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
 

@@ -55,6 +55,7 @@ TEST(MessageBacklog, HasEveryMessageFromEachPositionThatItReaches) {
       ASSERT_EQ(backlog.reaches(from->position), has_all);
       const auto first_then = std::ranges::lower_bound(all, from->clock_ms, {}, &Added::clock_ms);
       ASSERT_TRUE(backlog.reaches(backlog.first_since(from->clock_ms)));
+      ASSERT_EQ(backlog.reaches_time(from->clock_ms), backlog.reaches(first_then->position));
       if (!backlog.reaches(first_then->position)) continue;
       ASSERT_EQ(read_from(backlog, backlog.first_since(from->clock_ms)), std::vector(first_then, all.end()));
     }

@@ -118,7 +118,7 @@ class ProxiedConnection {
   // release has a `proof`.
   void connected(std::optional<LinkProof> proof = std::nullopt);
   [[nodiscard]] const Handshake& handshake() const { return handshake_; }
-  // Returns true if the bytes were only logged messages, so that nothing but the client's output has changed.
+  // Returns true if the bytes were only logged messages, so that nothing but the output has changed.
   bool from_leader(std::string_view bytes);
   // Call this when the proxy abandons the connection because the node has been silent for too long. Everything
   // that the node had for the client at `complete_ms` has been received.
@@ -160,6 +160,10 @@ class ProxiedConnection {
   // Answers all waiting requests with CLUSTERDOWN, unless a leader has been found. An ECHO after a refused request
   // is answered normally. Returns the number of refusals.
   std::size_t refuse_waiting(std::string_view why);
+  // A leader pauses a subscriber's replay for the changes of subscriptions that have waited for it. Call
+  // `resume_replay` once those are answered, so that later changes do not overtake messages.
+  [[nodiscard]] bool has_paused_replay() const { return stream_.replay_is_paused; }
+  void resume_replay();
   // Records that the link to the leader is failing.
   void note_cut_off();
 
@@ -269,6 +273,7 @@ class ProxiedConnection {
 
     Mode mode = Mode::kParsing;
     bool transferring = false;
+    bool replay_is_paused = false;
     bool paused = false;                   // CLIENT PAUSE holds the oldest request or step
     std::optional<std::string> successor;  // the next leader, once the node has named it in a note
 

@@ -235,11 +235,21 @@ void ProxiedConnection::resume_messages(ConnectionState::Move& move) {
   if (position_.is_known()) {
     move.set_position = position_.request(now_ms_);
     move.replay = protocol::encode(replay);
+    stream_.replay_is_paused = replay.changes_waited_ms.has_value();
   }
   std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
   if (!question || !answered_.subscribed() || !leader.sends_notes) return;
   if (!leader.marks_refusals) question->bytes_received.reset();
   move.check_missed = protocol::encode(*question);
+}
+
+// The session begins again, because the leader has numbered a request that the session does not know.
+void ProxiedConnection::resume_replay() {
+  if (!may_send() || !requests_.unanswered().empty()) return;
+  stream_.replay_is_paused = false;
+  send_step({.request = protocol::encode(protocol::ReplayMessages{}), .kind = Step::Kind::kMayFail});
+  session_.renew();
+  send_requests();
 }
 
 // Takes the next leader's answer about the previous session, and then restores the connection's state. The answer has

@@ -284,7 +284,7 @@ void ClientLayer::state_replaced() {
   users_.adopt();
   events_.forget_tracked();
   events_.miss_messages();
-  proxied_.subscribers().state_replaced();
+  proxied_.subscribers().messages_skipped();
   end_blocked_in_doubt();
 }
 
@@ -358,7 +358,7 @@ void ClientLayer::forwarded_messages_lost(store::ShardId shard) {
                                               shard));
   }
   events_.backlog().add_lost(state_.applied().value);
-  proxied_.subscribers().close_all();
+  proxied_.subscribers().messages_skipped();
 }
 
 void ClientLayer::poisoned(Arguments arguments) {

@@ -187,7 +187,7 @@ void Events::detect_isolation() {
 
 // The store always reports expired keys. It reports changes and misses only while a client or setting needs them.
 void Events::attach_store() {
-  backlog_.reset(group_.state().applied().value);
+  backlog_.reset(group_.state().applied().value, group_.state().store()->clock_ms());
   limit_backlog();
   group_.state().store()->on_expired([this](std::uint32_t db, std::string_view name) {
     ++statistics_.expired_keys;

@@ -13,8 +13,9 @@ constexpr std::size_t kHeaderBytesMax = 64;
 
 }  // namespace
 
-void MessageBacklog::reset(std::uint64_t index) {
+void MessageBacklog::reset(std::uint64_t index, std::uint64_t clock_ms) {
   shrink_to(0);
+  dropped_ms_ = clock_ms;
   begin_ = last_ = MessagePosition::after_entry(index);
 }
 
@@ -27,6 +28,7 @@ void MessageBacklog::shrink_to(std::size_t bytes) {
   for (; bytes_ > bytes; chunks_.pop_front()) {
     bytes_ -= chunks_.front().messages.capacity();
     begin_ = chunks_.front().last.next();
+    dropped_ms_ = chunks_.front().last_clock_ms;
   }
 }
 
@@ -50,7 +52,11 @@ void MessageBacklog::add(LoggedMessage& message, bool is_event) {
   message.position = last_;
   const std::size_t size = kHeaderBytesMax + message.channel.size() + message.text.size();
   added_bytes_ += size;
-  if (size > bytes_max_) return drop_all();
+  if (size > bytes_max_) {
+    drop_all();
+    dropped_ms_ = message.clock_ms;
+    return;
+  }
   if (chunks_.empty() || chunks_.back().messages.size() + size > chunks_.back().messages.capacity()) {
     const std::size_t capacity = std::max(size, std::min(kChunkBytesMax, bytes_max_ / kChunksMin));
     shrink_to(bytes_max_ - capacity);

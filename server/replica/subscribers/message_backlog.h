@@ -24,8 +24,8 @@ struct LoggedMessage {
 // snapshots (docs/internals/decisions/0039-message-positions.md).
 class MessageBacklog {
  public:
-  // Empties the backlog, because a snapshot has taken the place of the entries up to `index`.
-  void reset(std::uint64_t index);
+  // Empties the backlog, because a snapshot has taken the place of the entries up to this index and time.
+  void reset(std::uint64_t index, std::uint64_t clock_ms = 0);
   // Drops the oldest messages beyond this size, now and later.
   void set_limit(std::size_t bytes);
   // Gives the next message of the entry `message.position.index` the rest of its position, and keeps a copy.
@@ -35,6 +35,8 @@ class MessageBacklog {
 
   // Returns true if no message at or after this position was dropped.
   [[nodiscard]] bool reaches(const MessagePosition& position) const { return position >= begin_; }
+  // Returns true if no message of this time or later was dropped.
+  [[nodiscard]] bool reaches_time(std::uint64_t clock_ms) const { return clock_ms > dropped_ms_; }
   // Returns a position between entries from which the backlog has only messages of that time or later.
   [[nodiscard]] MessagePosition first_since(std::uint64_t clock_ms) const;
   // Passes the messages from `from` on to `take`, until it returns false.
@@ -58,7 +60,8 @@ class MessageBacklog {
   std::deque<Chunk> chunks_;
   MessagePosition begin_;
   MessagePosition last_;
-  std::size_t bytes_ = 0;  // the capacity of the chunks
+  std::uint64_t dropped_ms_ = 0;  // the time of the newest dropped message
+  std::size_t bytes_ = 0;         // the capacity of the chunks
   std::size_t bytes_max_ = 0;
   std::uint64_t added_bytes_ = 0;
 };

@@ -265,6 +265,13 @@ class Backlog(OneSubscriber):
         self.publisher.ask("PUBLISH", "news", "new")
         self.assertEqual([next_text(self.subscriber), next_text(newcomer)], [b"new", b"new"])
 
+    def test_an_expired_key_in_import_mode_does_not_hold_a_subscriber(self):
+        self.start(Cluster(options=("--notify-keyspace-events", "Ex"), short_timeout=True))
+        self.publisher.ask("CONFIG", "SET", "import-mode", "yes")
+        self.publisher.ask("SET", "key", 1, "PX", 1)
+        fail_leader(self.cluster, self.cluster.nodes, None, KILL)
+        self.assert_delivers(b"first")
+
     def test_an_expiry_is_announced_at_most_once(self):
         self.start(Cluster(options=("--notify-keyspace-events", "Ex"), short_timeout=True), "__keyevent@0__:expired")
         for number in range(5):
@@ -273,6 +280,32 @@ class Backlog(OneSubscriber):
             fail_leader(self.cluster, self.cluster.nodes, None, KILL)
             self.assertEqual(self.subscriber.ask("PING"), [b"pong", b""])
             wait_until_whole(self.cluster.nodes)
+
+
+class ChangingSubscriptions(OneSubscriber):
+    def change_after_a_waiting_subscribe(self, key):
+        """The changes that follow a confirmation must take effect after the messages that are acknowledged by then."""
+        node = self.cluster.nodes[0]
+        for number in range(3):
+            node.kill()
+            self.subscriber.send("SUBSCRIBE", "left")
+            node.start()
+            self.assertEqual(self.subscriber.read().plain()[:2], [b"subscribe", b"left"])
+            with node.connect() as direct:
+                pipeline(direct, transaction(("SET", key, number), ("PUBLISH", "left", "kept"),
+                                             ("PUBLISH", "joined", "too early")))
+            self.subscriber.send_raw(command("UNSUBSCRIBE", "left") + command("SUBSCRIBE", "joined") + command("PING"))
+            self.assertEqual([self.subscriber.read().plain()[0] for _ in range(4)],
+                             [b"message", b"unsubscribe", b"subscribe", b"pong"])
+            self.subscriber.ask("UNSUBSCRIBE", "joined")
+
+    def test_one_shard(self):
+        self.start(Cluster(1))
+        self.change_after_a_waiting_subscribe("key")
+
+    def test_two_shards(self):
+        self.start(Movable(2))
+        self.change_after_a_waiting_subscribe(self.cluster.new_key(0))
 
 
 class WhereWritesAreRefused(OneSubscriber):
@@ -430,3 +463,14 @@ class Shards(OneSubscriber):
         ask(added, "SET", key, 1)
         self.proxy.signal(signal.SIGCONT)
         self.assertEqual(next_text(self.subscriber), key)
+
+    def test_a_subscriber_is_closed_if_such_a_shard_has_dropped_its_events(self):
+        self.start(Movable(2, options=(*EVENTS, "--pubsub-backlog-size", "64kb")), "__keyevent@0__:set")
+        key = self.cluster.new_key(1)
+        self.proxy.signal(signal.SIGSTOP)
+        added, = self.cluster.add_shard()
+        self.cluster.move(key, 2)
+        with added.connect() as connection:
+            pipeline(connection, [("SET", key, number) for number in range(5000)])
+        self.proxy.signal(signal.SIGCONT)
+        self.assertRaises(Closed, self.subscriber.read)

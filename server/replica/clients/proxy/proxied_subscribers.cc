@@ -19,7 +19,8 @@ using CursorState = MessageCursor::State;
 // has been replaced.
 constexpr std::uint64_t kPositionInterval_us = 1'000'000;
 constexpr std::uint64_t kReportsPerBacklog = 8;
-// A proxy needs a few round trips to send the changes of subscriptions that have waited for a leader.
+// A proxy needs a few round trips to send the changes of subscriptions that have waited for a leader. It ends the pause
+// itself, unless its client keeps sending.
 constexpr std::uint64_t kReplayPause_us = 50'000;
 
 bool is_returning(const Session& session) {
@@ -53,7 +54,7 @@ void ProxiedSubscribers::follow(Session& session) {
 // The position precedes the confirmation, so that the next leader replays nothing from before the subscription.
 bool ProxiedSubscribers::hold(Session& session, const commands::Command& command) {
   const bool is_of_proxy = command.id == commands::CommandId::kClientProxied;
-  if (!is_of_proxy && !command.changes_subscriptions() && paused_.erase(session.id()) != 0) {
+  if (!is_of_proxy && !command.changes_subscriptions() && paused_.contains(session.id())) {
     replay(session);
     return true;
   }
@@ -74,7 +75,8 @@ bool ProxiedSubscribers::hold(Session& session, const commands::Command& command
 bool ProxiedSubscribers::is_ready_for(const Session& session) const {
   if (!group_.leading()) return true;
   if (state_.applied_term() != group_.raft()->term()) return !group_.takes_writes() && !state_.replaying();
-  if (!is_returning(session) || !events_.any_enabled() || !group_.expires_actively()) return true;
+  const bool frees_keys = group_.expires_actively() && !state_.store()->expiry_paused();
+  if (!is_returning(session) || !events_.any_enabled() || !frees_keys) return true;
   const std::uint64_t next_expiry_ms = state_.store()->next_deadline(true);
   return next_expiry_ms == 0 || next_expiry_ms >= term_start_ms_;
 }
@@ -113,7 +115,12 @@ void ProxiedSubscribers::set_position(Session& session, const protocol::SetPosit
 void ProxiedSubscribers::replay(Session& session, const protocol::ReplayMessages& request) {
   MessageCursor* const cursor = session.proxy.cursor();
   if (cursor == nullptr) return;
-  if (cursor->sent.position.index == 0) report_position(session, backlog_.first_since(cursor->subscribed_at_ms));
+  paused_.erase(session.id());
+  if (cursor->sent.position.index == 0) {
+    // A subscription that is not confirmed yet may begin later.
+    if (!request.changes_waited_ms && !backlog_.reaches_time(cursor->subscribed_at_ms)) return close(session);
+    report_position(session, backlog_.first_since(cursor->subscribed_at_ms));
+  }
   if (request.changes_waited_ms) {
     cursor->pause_at = backlog_.first_since(excess(group_.clock_ms() + 1, *request.changes_waited_ms));
   }
@@ -122,7 +129,7 @@ void ProxiedSubscribers::replay(Session& session, const protocol::ReplayMessages
   behind_.insert(session.id());
 }
 
-void ProxiedSubscribers::state_replaced() {
+void ProxiedSubscribers::messages_skipped() {
   for (const auto& [id, session] : sessions_.linked()) {
     const MessageCursor* const cursor = session->proxy.cursor();
     if (session->subscribed() && cursor != nullptr && cursor->state == CursorState::kLive) replay(*session);
@@ -187,12 +194,12 @@ void ProxiedSubscribers::end_replay(Session& session) {
 }
 
 void ProxiedSubscribers::end_pauses() {
-  std::erase_if(paused_, [this](const auto& pause) {
-    Session* const session = sessions_.find(pause.first);
-    if (session != nullptr && now_.monotonic_us < pause.second) return false;
-    if (session != nullptr) replay(*session);
-    return true;
-  });
+  for (auto next = paused_.begin(); next != paused_.end();) {
+    const auto [id, end_us] = *next++;
+    if (now_.monotonic_us < end_us) continue;
+    paused_.erase(id);
+    if (Session* const session = sessions_.find(id)) replay(*session);
+  }
 }
 
 void ProxiedSubscribers::close(Session& session) {
@@ -202,12 +209,6 @@ void ProxiedSubscribers::close(Session& session) {
                         session.client_id(), session.address().peer, backlog_.limit() >> 10));
   pushes_.send(session, protocol::encode_note(protocol::note::Missed{}));
   closer_.kill(session);
-}
-
-void ProxiedSubscribers::close_all() {
-  for (const auto& [id, session] : sessions_.linked()) {
-    if (session->subscribed() && !session->closing) closer_.close_after_replies(*session);
-  }
 }
 
 // The subscribers move to the next leader, so this node's backlog decides nothing about them. If no leader is known,

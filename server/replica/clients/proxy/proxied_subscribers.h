@@ -32,12 +32,10 @@ class ProxiedSubscribers {
 
   // The first entry of a term was applied.
   void term_began() { term_start_ms_ = state_.store()->clock_ms(); }
-  // A snapshot has taken the place of entries whose messages the subscribers have not got.
-  void state_replaced();
+  // The subscribers may lack messages: a snapshot has taken the place of entries, or another shard has dropped some.
+  void messages_skipped();
   // The proxies' positions must not be older than a snapshot, from which this node may restart.
   void snapshot_taken() { next_report_us_ = 0; }
-  // Closes the subscribers, because messages were lost before they reached this shard's log.
-  void close_all();
   void turn();
   [[nodiscard]] bool work_is_left() const { return replay_is_unfinished_; }
 
