@@ -18,25 +18,31 @@ std::size_t ReplyScanner::scan(std::string_view bytes) {
       --values_left_;
       continue;
     }
-    const char byte = bytes[position++];
     if (at_ == At::kType) {
-      type_ = byte;
+      type_ = bytes[position++];
       number_ = 0;
       negative_ = false;
       at_ = At::kLine;
-    } else if (byte == '\n') {
-      end_line();
-    } else if (byte == '-') {
-      negative_ = true;
-    } else if (byte >= '0' && byte <= '9') {
-      number_ = number_ * 10 + static_cast<std::uint64_t>(byte - '0');
     }
+    std::uint64_t number = number_;  // a member would be stored again for each byte
+    for (; position < bytes.size() && bytes[position] != '\n'; ++position) {
+      const char byte = bytes[position];
+      if (byte >= '0' && byte <= '9') {
+        number = number * 10 + static_cast<std::uint64_t>(byte - '0');
+      } else if (byte == '-') {
+        negative_ = true;
+      }
+    }
+    number_ = number;
+    if (position == bytes.size()) break;
+    ++position;
+    end_line();
   }
   return position;
 }
 
 // Determines from the line's type what follows it. A negative length is a null, and nothing follows.
-void ReplyScanner::end_line() {
+inline void ReplyScanner::end_line() {
   at_ = At::kType;
   const bool header_only = std::exchange(splits_, false) && type_ == '*';
   const std::uint64_t count = negative_ || header_only ? 0 : number_;

@@ -32,6 +32,8 @@ void Proxy::end_turn() {
     upstream_.links.step();
     // The list can grow during the loop, when a client's write fails.
     for (std::size_t i = 0; i < scheduled.size(); ++i) {
+      if (i + 2 < scheduled.size()) scheduled[i + 2]->prefetch_fields();
+      if (i + 1 < scheduled.size()) scheduled[i + 1]->prefetch_output();
       ProxyClient& client = *scheduled[i];
       client.process();
       if (!client.done()) continue;

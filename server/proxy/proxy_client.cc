@@ -21,8 +21,8 @@ ProxyClient::ProxyClient(std::uint64_t number, std::unique_ptr<multiplex::Socket
                          Upstream& upstream)
     : number_(number),
       upstream_(upstream),
-      origin_(std::move(origin)),
       client_(std::move(socket)),
+      origin_(std::move(origin)),
       own_(kOwnShard, origin_, *this, upstream),
       began_ms_(upstream.host.now_ms()) {
   client_->set_owner(*this);
@@ -195,7 +195,7 @@ void ProxyClient::write_output() {
 // Returns true if a few messages were all the output, and the socket has taken them, so that no limit has changed.
 // The state of a thousand subscribers does not fit into the CPU cache, and this function reads little of it.
 bool ProxyClient::write_messages() {
-  if (side().output().size() > kUncountedMax) return false;
+  if ((router_ && !router_->pass_messages()) || side().output().size() > kUncountedMax) return false;
   write_output();
   return !is_writing();
 }

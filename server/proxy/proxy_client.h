@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "base/prefetch.h"
 #include "server/proxy/leader_connection.h"
 #include "server/proxy/routing/request_router.h"
 #include "server/proxy/upstream.h"
@@ -29,6 +30,17 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void shard_replaced(ShardId shard);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
   void process() noexcept;
+  // These prefetch what `process` needs to write messages. The second reads what the first has fetched.
+  void prefetch_fields() const {
+    prefetch(&client_, 2 * sizeof(client_));  // and the flags
+    prefetch(&own_.proxied().client(), sizeof(ClientSide));
+    prefetch(&router_, sizeof(router_) + sizeof(write_size_));
+  }
+  void prefetch_output() const {
+    constexpr std::size_t kUsualSize = 256;  // of a socket object, and of a message
+    prefetch(client_.get(), kUsualSize);
+    prefetch(side().output().data(), kUsualSize);
+  }
   // Returns true if the proxy is dismissing this client, and can expect it to be done soon.
   [[nodiscard]] bool is_leaving() const { return is_dismissed() && !own_.proxied().awaits_shutdown(); }
   // Returns true if this object may be destroyed.
@@ -78,24 +90,24 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
 
   const std::uint64_t number_;
   Upstream& upstream_;
-  const ClientOrigin origin_;
   std::unique_ptr<multiplex::Socket> client_;
-  LeaderConnection own_;
-  std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
-  std::unique_ptr<RequestRouter> router_;
-  ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};
-  std::size_t write_size_ = 0;  // the unsent bytes when the present write began
-  std::size_t last_unsent_ = 0;
-  std::uint64_t unstalled_ms_ = 0;
-  std::uint64_t began_ms_ = 0;
-  std::uint64_t receiving_ms_ = 0;  // the last time at which the client could not be expected to send
-  std::string close_detail_;
   bool scheduled_ = false;
   bool has_events_ = false;    // `process` has more to do than to write messages
   bool client_ended_ = false;  // the client will send no more input
   bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
   bool done_ = false;
   bool is_active_ = false;  // the client has sent something since the last tick
+  const ClientOrigin origin_;
+  LeaderConnection own_;
+  std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
+  std::unique_ptr<RequestRouter> router_;
+  std::size_t write_size_ = 0;  // the unsent bytes when the present write began
+  ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};
+  std::size_t last_unsent_ = 0;
+  std::uint64_t unstalled_ms_ = 0;
+  std::uint64_t began_ms_ = 0;
+  std::uint64_t receiving_ms_ = 0;  // the last time at which the client could not be expected to send
+  std::string close_detail_;
 };
 
 }  // namespace redraft::proxy

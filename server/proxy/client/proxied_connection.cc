@@ -263,7 +263,7 @@ bool ProxiedConnection::from_leader(std::string_view bytes) {
       }
     }
   }
-  if (only_messages && bytes.empty() && stream_.scanner.ended() && !routed_) return true;
+  if (only_messages && bytes.empty() && stream_.scanner.ended()) return true;
   if (sent_is_stale_ && queue_.empty()) rewind();
   send_requests();
   check_invariants();

@@ -133,6 +133,13 @@ void RequestRouter::advance(std::uint64_t now_ms) {
   check_invariants();
 }
 
+bool RequestRouter::pass_messages() {
+  if (!groups_.empty() || connections_.syncing() || client_.closing()) return false;
+  connections_.collect(*this);
+  deliver();
+  return true;
+}
+
 // Returns the oldest group if the router has nothing to do with its last reply but to pass it on.
 const RequestGroup* RequestRouter::passable_group() const {
   if (groups_.empty() || groups_.front().progress != Progress::kSent) return nullptr;

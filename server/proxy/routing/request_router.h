@@ -32,6 +32,8 @@ class RequestRouter final : private ShardConnections::Listener {
   void from_client(std::string_view bytes, std::uint64_t now_ms);
   // Takes the connections' replies, and sends the requests that can go now.
   void advance(std::uint64_t now_ms);
+  // Takes the place of `advance` if the connections have only got messages. Returns false if those must wait.
+  [[nodiscard]] bool pass_messages();
 
   // These have the same meaning as in ProxiedConnection.
   [[nodiscard]] bool is_between_requests() const {

@@ -19,6 +19,14 @@ Subscriptions::Names& names_in(Subscriptions& subscriptions, PubSub::Kind kind) 
   return subscriptions.shard_channels;
 }
 
+void prefetch_subscriber(const Session& session) {
+  prefetch(&session.proxy);
+  prefetch(&session.writer());
+  prefetch(&session.output());
+  prefetch(&session.closing);
+  prefetch(&session.evicted);
+}
+
 std::string count_key(PubSub::Kind kind, std::string_view name) {
   if (kind == PubSub::Kind::kPattern) return store::kPatternPrefix + std::string(name);
   return (kind == PubSub::Kind::kChannel ? store::kChannelPrefix : store::kShardChannelPrefix) + std::string(name);
@@ -149,13 +157,15 @@ bool PubSub::accepts(Session& session, MessageCursor* cursor, const Delivery& de
 std::uint64_t PubSub::send_all(const std::map<std::uint64_t, Session*>& sessions, std::string_view word,
                                std::string_view pattern, const Delivery& delivery) {
   const LoggedMessage& message = delivery.message;
+  std::size_t left = sessions.size();
   for (const auto protocol : {resp::Writer::Protocol::kResp2, resp::Writer::Protocol::kResp3}) {
     std::string bytes;
     std::size_t position_size = 0;
-    for (auto next = sessions.begin(); next != sessions.end();) {
+    for (auto next = sessions.begin(); left > 0 && next != sessions.end();) {
       Session* const session = (next++)->second;
-      if (next != sessions.end()) prefetch(&next->second->proxy, sizeof(session->proxy));
+      if (next != sessions.end()) prefetch_subscriber(*next->second);
       if (session->writer().protocol() != protocol) continue;
+      --left;
       MessageCursor* const cursor = session->proxy.cursor();
       if (!accepts(*session, cursor, delivery)) continue;
       if (bytes.empty()) {
