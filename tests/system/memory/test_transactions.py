@@ -11,6 +11,7 @@ from memory.machines import (MB, all_at_once, assert_alive, fill_list, lacks_mem
                              pipeline, small_cluster, transaction)
 from shards.routing import Movable
 from shards.sharded import ask
+from sync_gate import SyncGate
 from tls.certificates import Authority, SecureCluster, SecureConnection
 
 LIBRARY = "#!lua name=lib\nredis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
@@ -192,3 +193,23 @@ class TwoShards(unittest.TestCase):
                 self.assertFalse(reply.is_error or any(map(lacks_memory, reply.value)), reply.raw[:200])
                 self.assertEqual([one.plain() for one in reply.value[:2]], [committed] * 2)
         self.assertTrue(20 < committed < 95, committed)
+
+
+class SlowDisk(unittest.TestCase):
+    def test_the_reply_of_another_shard_is_logged_once(self):
+        gate = SyncGate()
+        self.addCleanup(gate.close)
+        cluster = self.enterContext(Movable(2, 1, environments=[gate.environment]))
+        counter, value = cluster.new_key(0), cluster.new_key(1)
+        ask(cluster.nodes[1], "SET", value, random.Random(1).randbytes(2 * MB))
+        client = self.enterContext(self.enterContext(StandaloneProxy(cluster.nodes)).connect())
+        coordinator = self.enterContext(cluster.nodes[0].connect())
+
+        def count_entries():
+            before = int(coordinator.info("raft")["raft_commit_index"])
+            self.assertEqual(len(run(client, ("INCR", counter), ("GET", value)).plain()[1]), 2 * MB)
+            coordinator.ask("INCR", counter)
+            return int(coordinator.info("raft")["raft_commit_index"]) - before
+        usual = count_entries()
+        gate.slow_down(700)
+        self.assertLess(count_entries(), 2 * usual + 2)

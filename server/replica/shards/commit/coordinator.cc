@@ -123,7 +123,7 @@ void Coordinator::turn() {
 
 void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) {
   Delivery& delivery = deliveries_[id];
-  if (channel_.now_us() < delivery.repeat_at_us) return;
+  if (channel_.now_us() < delivery.repeat_at_us || group_.resolved_batch() < delivery.done_batch) return;
   delivery.repeat_at_us = channel_.now_us() + kUnlockRepeat_us;
   std::vector<ShardId> missing;
   for (const auto& [shard, part] : decision.parts) {
@@ -138,7 +138,8 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   PartReplies replies;
   if (logs_replies(id, decision)) replies.insert(delivery.finished.begin(), delivery.finished.end());
   const bool for_session = unjoined_reply_of(decision).is_for_session();
-  channel_.log({.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies, for_session)});
+  const ShardStep done{.type = ShardStep::Type::kDone, .id = id, .data = encode_part_replies(replies, for_session)};
+  if (channel_.log(done)) delivery.done_batch = group_.open_batch();
 }
 
 void Coordinator::reset() {

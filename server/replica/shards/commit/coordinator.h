@@ -40,6 +40,7 @@ class Coordinator {
   struct Delivery {
     std::map<ShardId, std::string> finished;  // with their replies, if the Done entry will carry them
     std::uint64_t repeat_at_us = 0;
+    std::uint64_t done_batch = 0;  // has the Done entry, which may be large, and is repeated only if it is lost
     bool deferred = false;
   };
   // An attempt that has ended after its commit was proposed. Its Lock and Commit entries may not be applied yet, so the
