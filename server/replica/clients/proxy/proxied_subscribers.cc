@@ -19,9 +19,8 @@ using CursorState = MessageCursor::State;
 // has been replaced.
 constexpr std::uint64_t kPositionInterval_us = 1'000'000;
 constexpr std::uint64_t kReportsPerBacklog = 8;
-// A proxy needs a few round trips to send the changes of subscriptions that have waited for a leader. It ends the pause
-// itself, unless its client keeps sending.
-constexpr std::uint64_t kReplayPause_us = 50'000;
+// A proxy ends a pause once it has no unanswered request of the client. This limit is for a client that always has one.
+constexpr std::uint64_t kReplayPause_us = 500'000;
 
 bool is_returning(const Session& session) {
   return session.proxy.cursor() != nullptr && session.proxy.cursor()->state == CursorState::kBehind;
