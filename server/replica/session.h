@@ -59,7 +59,7 @@ enum class Hold : std::uint16_t {
   kNoUsers = 256,        // this node does not know its users yet, up to leaderless-wait
   kMemory = 512,         // a write waits for eviction, or for the writes in flight to be applied
   kShards = 1024,        // the request waits for a locked key, or for other shards
-  kOutcome = 2048,       // a proxy waits to learn which requests of an earlier connection have run
+  kOutcome = 2048,       // a proxy waits for the outcomes of earlier requests, or for earlier messages
   kBecomingLink = 4096,  // the host takes the connection over as a proxy's link
   kLeaving = 8192,       // no further request runs, and the input is discarded (Closer::dismiss)
   kBudget = 16384,       // a large request or reply waits for its turn (ClientBudget)
