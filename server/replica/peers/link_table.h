@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/round_trips.h"
 #include "raft/handshake.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/peer_status.h"
-#include "server/replica/peers/round_trips.h"
 
 namespace redraft::replica {
 

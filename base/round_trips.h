@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace redraft::replica {
+namespace redraft {
 
-// The round-trip times that were measured to one peer. A sample includes the delays in both nodes' event loops, so the
+// The round-trip times that were measured to one process. A sample includes the delays in both event loops, so the
 // shortest recent one is the best estimate of the network's share.
 class RoundTrips {
  public:
@@ -34,4 +34,4 @@ class RoundTrips {
   std::uint64_t period_ends_us_ = 0;
 };
 
-}  // namespace redraft::replica
+}  // namespace redraft
