@@ -89,6 +89,9 @@ enum class Bug : std::uint8_t {
   kMessageSkipped,
   kMessageForwardedTwice,
   kMessageOvertaken,
+  // docs/internals/decisions/0040-read-marks.md
+  kMarkConfirmedBeforeRead,
+  kMarkConfirmedInOldTerm,
 };
 
 struct Name {
@@ -168,6 +171,8 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kMessageSkipped, "message-skipped"},
     {Bug::kMessageForwardedTwice, "message-forwarded-twice"},
     {Bug::kMessageOvertaken, "message-overtaken"},
+    {Bug::kMarkConfirmedBeforeRead, "mark-confirmed-before-read"},
+    {Bug::kMarkConfirmedInOldTerm, "mark-confirmed-in-old-term"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

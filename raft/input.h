@@ -73,6 +73,12 @@ struct ReadIndex {
   std::uint64_t now_us = 0;
 };
 
+// A proxy has sent this mark after some reads, and the same mark with those reads to the leader. A follower passes it
+// on, and it may appear in the leader's Output::confirmed_marks (docs/internals/decisions/0040-read-marks.md).
+struct ConfirmMark {
+  std::uint64_t mark = 0;
+};
+
 // Whether a read round may begin while earlier ones are in flight. That saves up to a round trip per read and costs
 // messages, so it pays only between distant nodes. The caller limits the rate of its ReadIndex inputs.
 struct OverlapReads {
@@ -156,8 +162,8 @@ struct Bootstrap {
 struct VotingRestored {};
 
 using Input = std::variant<Tick, Propose, ChangeMembers, Receive, Persisted, DiskFull, DiskRoom, Applied, ReadIndex,
-                           OverlapReads, Flush, Spread, TransferLeadership, Campaign, PeerUnreachable, LinkRefused,
-                           LinkRestored, SnapshotTaken, SnapshotSent, SnapshotFailed, SnapshotReceived,
+                           ConfirmMark, OverlapReads, Flush, Spread, TransferLeadership, Campaign, PeerUnreachable,
+                           LinkRefused, LinkRestored, SnapshotTaken, SnapshotSent, SnapshotFailed, SnapshotReceived,
                            SnapshotReceiveFailed, LogLoaded, LogUnavailable, Bootstrap, VotingRestored, Drained>;
 
 }  // namespace redraft::raft

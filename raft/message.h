@@ -101,6 +101,9 @@ struct ReadIndexRequest {
   // The sender counts toward quorum and its term is durable, so the request also acknowledges the leader, as the reply
   // to a round would. Releases before 0.4.0 do not set it.
   bool confirms_leader = false;
+  // Unless it is 0, the request is for the reads that a proxy has sent to the leader with this mark, and needs no
+  // reply. `id` is then 0, so the follower ignores the reply of a release that knows no marks.
+  std::uint64_t mark = 0;
 };
 
 struct ReadIndexReply {

@@ -16,6 +16,7 @@ void Output::clear() {
   committed.clear();
   reads.clear();
   lost_reads.clear();
+  confirmed_marks.clear();
   proposal.reset();
   leader_status.reset();
   became_leader = false;

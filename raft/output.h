@@ -51,6 +51,12 @@ struct ReadState {
   bool by_lease = false;
 };
 
+// The reads that began before the mark was sent to a follower may run once the state machine has applied `index`.
+struct ConfirmedMark {
+  std::uint64_t mark = 0;
+  LogIndex index;
+};
+
 // Role, term and leader always change together (pitfall A10). leader 0: unknown.
 struct LeaderStatus {
   Role role;
@@ -95,6 +101,7 @@ struct Output {
   std::vector<Entry> committed;
   std::vector<ReadState> reads;
   std::vector<ReadId> lost_reads;  // not answered and never will be: no leader, or it changed (pitfall C8)
+  std::vector<ConfirmedMark> confirmed_marks;
   std::optional<Proposal> proposal;
   std::optional<LeaderStatus> leader_status;  // only when it changed
   bool became_leader = false;                 // propose kTermStart before anything else
@@ -111,7 +118,7 @@ struct Output {
   bool snapshot_wanted = false;     // a follower needs one and this node has none new enough
   std::optional<ForgetfulMember> forgetful_member;
   bool yields_for_disk = false;  // this leader begins to hand over, or steps down: its disk is full or stuck
-  bool overruled = false;  // the leader's log lacks what is committed here: all state is to come from a peer
+  bool overruled = false;        // the leader's log lacks what is committed here: all state is to come from a peer
   // Restored::may_vote was false, or DiskRequest::forgot said so, and everything this node may have acknowledged before
   // is on its disk again. To be made durable; then VotingRestored. Said once.
   bool repaired = false;

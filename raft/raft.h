@@ -111,6 +111,7 @@ class Raft {
   void on(DiskRoom& room);
   void on(Applied& applied);
   void on(ReadIndex& read);
+  void on(ConfirmMark& confirm);
   void on(OverlapReads& overlap);
   void on(Flush& flush);
   void on(Spread& spread);
@@ -223,7 +224,8 @@ class Raft {
   void finish_read(const WaitingRead& read, LogIndex index);
   void lose_reads();
   void forward_reads();
-  [[nodiscard]] bool is_quorum_with(const Progress& asker, Incarnation incarnation) const;
+  [[nodiscard]] bool may_confirm_leader() const { return may_vote_ && is_term_durable(); }
+  [[nodiscard]] bool is_confirmed_by(const Envelope& envelope, const ReadIndexRequest& request);
   void receive(const Envelope& envelope, ReadIndexRequest& request);
   void receive(const Envelope& envelope, ReadIndexReply& reply);
 
@@ -291,7 +293,7 @@ class Raft {
   std::vector<Vote> votes_;
   Term stood_back_term_;  // the last term for which this node has granted a pre-vote and waited for the rival's disk
   std::uint32_t write_ticks_ = 0;  // how long the last write to disk has taken
-  Ticket self_vote_ticket_;  // 0: counted, or none
+  Ticket self_vote_ticket_;        // 0: counted, or none
   bool early_ = false;
   bool transfer_ = false;
   bool first_pre_vote_ = false;  // this pre-vote began because the leader went silent, and is not a retry

@@ -26,6 +26,16 @@ void Raft::on(ReadIndex& read) {
   }
 }
 
+void Raft::on(ConfirmMark& confirm) {
+  if (is_leader() || leader_.value == 0 || confirm.mark == 0 || !may_confirm_leader()) return;
+  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{}, true, confirm.mark});
+  if (!planted::is(planted::Bug::kMarkConfirmedInOldTerm)) return;
+  for (const Member& member : configuration().members()) {
+    if (member.id == config_.id || member.id == leader_) continue;
+    send(member.id, ReadIndexRequest{Term{hard_state_.term.value - 1}, ReadId{}, true, confirm.mark});
+  }
+}
+
 void Raft::on(OverlapReads& overlap) {
   overlap_reads_ = overlap.allowed;
 }
@@ -103,16 +113,26 @@ void Raft::forward_reads() {
   if (waiting_reads_.empty() || !may_begin_round() || leader_.value == 0) return;
   if (round_reads_.empty()) forwarded_elapsed_ = 0;
   begin_reads(++next_forwarded_id_, LogIndex{});
-  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{next_forwarded_id_}, may_vote_ && is_term_durable()});
+  send(leader_, ReadIndexRequest{hard_state_.term, ReadId{next_forwarded_id_}, may_confirm_leader()});
 }
 
-bool Raft::is_quorum_with(const Progress& asker, Incarnation incarnation) const {
-  if (!asker.vouches || !configuration().is_recorded(asker.node, incarnation)) return false;
-  return is_quorum(configuration(), [&](NodeId id) { return id == config_.id || id == asker.node; }) ||
+// The asker was in this term after the request's reads began, and this node still is. If the two are a quorum, no later
+// leader existed at that time, and a round would prove nothing more.
+bool Raft::is_confirmed_by(const Envelope& envelope, const ReadIndexRequest& request) {
+  if (!request.confirms_leader || !has_committed_in_term()) return false;
+  const Progress* asker = find_progress(envelope.from);
+  if (asker == nullptr || !asker->vouches || !configuration().is_recorded(asker->node, envelope.incarnation)) {
+    return false;
+  }
+  return is_quorum(configuration(), [&](NodeId id) { return id == config_.id || id == asker->node; }) ||
          planted::is(planted::Bug::kAskerWithoutQuorum);
 }
 
 void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
+  if (request.mark != 0) {
+    if (is_confirmed_by(envelope, request)) out_->confirmed_marks.push_back({request.mark, commit_index_});
+    return;
+  }
   if (!is_leader()) {
     send_when_term_is_durable(envelope.from, ReadIndexReply{hard_state_.term, request.id, false, LogIndex{}});
     return;
@@ -122,12 +142,8 @@ void Raft::receive(const Envelope& envelope, ReadIndexRequest& request) {
     // Send held-back entries before the reply: the asker's reads wait until it has applied their index.
     asker->needed = true;
     replicate(*asker);
-    // The asker was in this term after its reads arrived, and this node still is. If the two are a quorum, no later
-    // leader existed at that time, and a round would prove nothing more.
-    if (request.confirms_leader && has_committed_in_term() && is_quorum_with(*asker, envelope.incarnation)) {
-      return finish_read(read, commit_index_);
-    }
   }
+  if (is_confirmed_by(envelope, request)) return finish_read(read, commit_index_);
   waiting_reads_.push_back(read);
   start_round();
 }

@@ -93,6 +93,7 @@ void write(const ReadIndexRequest& message, wire::Envelope& envelope, WireFrame&
   wire::ReadIndexRequest& proto = *envelope.mutable_read_index_request();
   proto.set_id(message.id.value);
   proto.set_confirms_leader(message.confirms_leader);
+  proto.set_mark(message.mark);
 }
 
 void write(const ReadIndexReply& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
@@ -225,7 +226,7 @@ Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& pay
       return Message{TimeoutNow{term}};
     case Case::kReadIndexRequest:
       return Message{ReadIndexRequest{term, ReadId{proto.read_index_request().id()},
-                                      proto.read_index_request().confirms_leader()}};
+                                      proto.read_index_request().confirms_leader(), proto.read_index_request().mark()}};
     case Case::kReadIndexReply:
       return Message{ReadIndexReply{term, ReadId{proto.read_index_reply().id()}, proto.read_index_reply().ok(),
                                     LogIndex{proto.read_index_reply().index()}}};

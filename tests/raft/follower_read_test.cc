@@ -139,6 +139,80 @@ TEST(FollowerRead, TheAskerConfirmsOnlyWithADurableTermAndOutsideARepair) {
   }
 }
 
+bool confirms_mark(Bench& bench, std::uint64_t follower, Term term = Term{2}, std::uint64_t incarnation = 0) {
+  bench.receive(follower, ReadIndexRequest{term, ReadId{}, true, 99}, incarnation);
+  return !bench.out.confirmed_marks.empty();
+}
+
+TEST(ReadMark, TwoOfThreeVotersConfirmOnlyTheMark) {
+  Bench bench;
+  lead_and_commit(bench);
+  bench.step(ReadIndex{ReadId{1}});
+  ASSERT_TRUE(confirms_mark(bench, 2));
+  EXPECT_EQ(bench.out.confirmed_marks[0].mark, 99U);
+  EXPECT_EQ(bench.out.confirmed_marks[0].index, LogIndex{2});
+  EXPECT_TRUE(bench.out.reads.empty());
+  EXPECT_TRUE(bench.out.messages.empty());
+}
+
+TEST(ReadMark, TwoOfFiveVotersConfirmNothingAndBeginNoRound) {
+  Bench bench(Cluster::voters(5));
+  lead_and_commit(bench, 3);
+  EXPECT_FALSE(confirms_mark(bench, 2));
+  EXPECT_TRUE(bench.out.messages.empty());
+}
+
+TEST(ReadMark, AnotherTermOrIncarnationConfirmsNothing) {
+  Bench bench;
+  lead_and_commit(bench);
+  EXPECT_FALSE(confirms_mark(bench, 3, Term{2}, 999));
+  EXPECT_FALSE(confirms_mark(bench, 2, Term{1}));
+  EXPECT_FALSE(confirms_mark(bench, 2, Term{3}));
+  EXPECT_FALSE(confirms_mark(bench, 2, Term{3})) << "the node no longer leads";
+}
+
+TEST(ReadMark, ALeaderFirstCommitsInItsTerm) {
+  Bench bench;
+  bench.lead();
+  EXPECT_FALSE(confirms_mark(bench, 2));
+}
+
+TEST(ReadMark, AFollowerPassesItOnOnlyWithADurableTermAndOutsideARepair) {
+  for (const bool may_vote : {false, true}) {
+    for (const bool durable : {false, true}) {
+      Bench bench;
+      bench.restored.may_vote = may_vote;
+      bench.receive(2, append(2, 1, 1));
+      if (durable) bench.persist();
+      bench.step(ConfirmMark{99});
+      ASSERT_EQ(bench.out.messages.size(), may_vote && durable ? 1U : 0U);
+      if (bench.out.messages.empty()) continue;
+      EXPECT_EQ(bench.said<ReadIndexRequest>(2)->term, Term{2});
+      EXPECT_EQ(bench.said<ReadIndexRequest>(2)->mark, 99U);
+    }
+  }
+}
+
+TEST(ReadMark, ALeaderAndANodeWithoutOnePassNothingOn) {
+  Bench bench;
+  bench.step(ConfirmMark{99});
+  EXPECT_TRUE(bench.out.messages.empty());
+  lead_and_commit(bench);
+  bench.step(ConfirmMark{99});
+  EXPECT_TRUE(bench.out.messages.empty() && bench.out.confirmed_marks.empty());
+}
+
+TEST(ReadMark, TheReplyOfAnEarlierReleaseAnswersNoReadOfTheFollower) {
+  Bench bench;
+  bench.receive(2, append(2, 1, 1));
+  bench.persist();
+  bench.step(ConfirmMark{99});
+  const ReadId id = bench.said<ReadIndexRequest>(2)->id;
+  bench.step(ReadIndex{ReadId{1}});
+  bench.receive(2, ReadIndexReply{Term{2}, id, true, LogIndex{1}});
+  EXPECT_TRUE(bench.out.reads.empty() && bench.out.lost_reads.empty());
+}
+
 TEST(FollowerRead, HeldBackEntriesArriveBeforeTheReply) {
   Cluster::Options options;
   options.members = Cluster::voters(3);

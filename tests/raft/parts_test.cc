@@ -288,6 +288,7 @@ std::vector<Envelope> samples() {
       TimeoutNow{Term{3}},
       ReadIndexRequest{Term{3}, ReadId{4}},
       ReadIndexRequest{Term{3}, ReadId{4}, true},
+      ReadIndexRequest{Term{3}, ReadId{}, true, 5},
       ReadIndexReply{Term{3}, ReadId{4}, true, LogIndex{5}},
   };
   std::vector<Envelope> envelopes;
