@@ -29,6 +29,8 @@ class ByteStream {
     virtual void on_end(End end) = 0;
     // `unsent` has decreased, or a handshake has ended.
     virtual void on_written() = 0;
+    // The proxy has sent this mark after all the data so far (docs/internals/decisions/0040-read-marks.md).
+    virtual void on_mark(std::uint64_t /*mark*/) {}
     // Returns the most bytes that a Socket is to read at once.
     [[nodiscard]] virtual std::size_t read_size_max() const { return SIZE_MAX; }
   };
@@ -55,6 +57,8 @@ class ByteStream {
   virtual void report_queued() {}
   // Returns true if the proxy has reported that since the last call.
   [[nodiscard]] virtual bool take_queued() { return false; }
+  // Says whether the link's mark, if it has one, is to follow the data that this stream sends from now on.
+  virtual void want_marks(bool /*wanted*/) {}
 
  protected:
   [[nodiscard]] Owner& owner() const { return *owner_; }

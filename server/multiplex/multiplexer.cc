@@ -135,6 +135,8 @@ class Multiplexer::Stream final : public ByteStream {
   }
   void note_queued() { was_queued_ = true; }
   [[nodiscard]] bool take_queued() override { return std::exchange(was_queued_, false); }
+  void want_marks(bool wanted) override { wants_marks_ = wanted; }
+  void receive_mark(std::uint64_t mark) { owner().on_mark(mark); }
 
   void leave_link() {
     heard_ms_ = link_->heard_ms_;
@@ -152,6 +154,10 @@ class Multiplexer::Stream final : public ByteStream {
     if (link_->unneeded_ticks_ != 0) link_->note_need(true);
     append_header(link_->output_, FrameKind::kData, id_, size);
     link_->output_.append(bytes.data(), size);
+    if (wants_marks_ && link_->mark_ != 0) {
+      append_mark(link_->output_, id_, link_->mark_);
+      link_->has_marked_ = true;
+    }
     credit_ -= size;
     return size;
   }
@@ -194,6 +200,7 @@ class Multiplexer::Stream final : public ByteStream {
   std::string output_;  // waits for credit or for its turn
   std::size_t sent_ = 0;
   bool was_queued_ = false;
+  bool wants_marks_ = false;
 
   bool reading_ = false;
   bool input_has_ended_ = false;
@@ -259,11 +266,14 @@ bool Multiplexer::handle(const Frame& frame) {
     if (accept_) set_paused(frame.kind == FrameKind::kPause);
     return accept_ != nullptr;
   }
+  if (frame.kind == FrameKind::kMark && !accept_) return false;
   if (stream == nullptr) return true;  // a heartbeat, or a frame that has crossed this side's close
   if (frame.kind == FrameKind::kData) return stream->receive(frame.data, frame.amount);
   if (frame.kind == FrameKind::kCredit) return stream->add_credit(frame.amount);
   if (frame.kind == FrameKind::kQueued) {
     stream->note_queued();
+  } else if (frame.kind == FrameKind::kMark) {
+    stream->receive_mark(frame.mark);
   } else {
     stream->receive_end(frame.kind == FrameKind::kFinish ? End::kFinished : End::kClosed);
   }

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/multiplex/byte_stream.h"
@@ -47,9 +48,13 @@ class Multiplexer final : private ByteStream::Owner {
   // The proxy calls this ten times a second. Both ends pause their heartbeats, and ignore silence, once no client has
   // depended on the link for a second. Any data resumes them.
   void note_need(bool is_needed);
-  // Makes the proxy say how long each pause has lasted, and which streams are queued. A node of release 0.5.0 accepts
-  // neither.
+  // Makes the proxy say how long each pause has lasted and which streams are queued, and allows marks. A node of
+  // release 0.5.0 accepts none of these.
   void extend_frames() { extends_frames_ = true; }
+  // Sets the mark for the streams that want one. 0 means none.
+  void set_mark(std::uint64_t mark) { mark_ = extends_frames_ ? mark : 0; }
+  // Returns true if a stream has sent the mark since the last call.
+  [[nodiscard]] bool take_marked() { return std::exchange(has_marked_, false); }
   // Limits the credit of all streams together beyond kFirstCredit each, because a paused stream buffers its credit.
   void limit_credit(std::uint64_t bytes) { extra_credit_max_ = bytes; }
   // Ends all streams. The node's end discards their undelivered input, so that no request runs from now on.
@@ -93,6 +98,8 @@ class Multiplexer final : private ByteStream::Owner {
   std::vector<StreamId> debtors_;  // streams that return credit at the next flush, unless they are paused by then
   std::string output_;
   std::deque<StreamId> senders_;  // streams that have credit and wait for their turn to send
+  std::uint64_t mark_ = 0;
+  bool has_marked_ = false;
 
   std::uint64_t checked_ms_ = 0;
   std::uint64_t heard_ms_ = 0;  // the last check before the last input

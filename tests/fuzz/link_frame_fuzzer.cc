@@ -28,6 +28,7 @@ struct Echo final : ByteStream::Owner {
     stream.reset();
   }
   void on_written() override {}
+  void on_mark(std::uint64_t mark) override { events += "<mark " + std::to_string(mark) + '>'; }
 
   std::unique_ptr<ByteStream> stream;
   std::string events;

@@ -25,6 +25,7 @@ struct User final : ByteStream::Owner {
   }
   void on_end(End how) override { end = how; }
   void on_written() override {}
+  void on_mark(std::uint64_t mark) override { received += '<' + std::to_string(mark) + '>'; }
   void send(const std::string& bytes) {
     sent += bytes;
     waiting += bytes;
@@ -77,6 +78,56 @@ class MultiplexerTest : public ::testing::Test {
   std::deque<User> clients_;
   std::deque<User> served_;
 };
+
+TEST_F(MultiplexerTest, AMarkFollowsTheDataOfTheStreamsThatWantItHoweverTheInputIsCut) {
+  proxy_->extend_frames();
+  User& reader = open();
+  User& writer = open();
+  reader.stream->want_marks(true);
+  std::string expected;
+  for (std::size_t cut = 1; cut <= 2 * kMarkFrameSize; ++cut) {
+    const std::uint64_t mark = ~std::uint64_t{0} - cut;
+    proxy_->set_mark(mark);
+    writer.send("w");
+    EXPECT_FALSE(proxy_->take_marked());
+    reader.send("r");
+    EXPECT_TRUE(proxy_->take_marked());
+    for (int i = 0; i < 100; ++i) transfer(cut);
+    expected += "r<" + std::to_string(mark) + '>';
+  }
+  EXPECT_EQ(served_[0].received, expected);
+  EXPECT_EQ(served_[1].received, writer.sent);
+}
+
+TEST_F(MultiplexerTest, DataThatWaitsForCreditGetsTheMarkOfTheTimeWhenItIsSent) {
+  proxy_->extend_frames();
+  proxy_->set_mark(1);
+  User& reader = open();
+  reader.stream->want_marks(true);
+  reader.send(std::string(Multiplexer::kFirstCredit, '.') + "late");
+  proxy_->flush();
+  proxy_->set_mark(2);
+  settle();
+  EXPECT_TRUE(served_[0].received.ends_with(".<1>late<2>"));
+}
+
+TEST_F(MultiplexerTest, AnOlderNodeGetsNoMark) {
+  proxy_->set_mark(1);
+  User& reader = open();
+  reader.stream->want_marks(true);
+  reader.send("r");
+  settle();
+  EXPECT_EQ(served_[0].received, "r");
+  EXPECT_FALSE(proxy_->take_marked());
+}
+
+TEST_F(MultiplexerTest, AMarkFromTheNodeEndsTheLink) {
+  open();
+  std::string frame;
+  append_mark(frame, 1, 7);
+  proxy_socket_->receive(frame);
+  EXPECT_EQ(proxy_->ended(), End::kLinkBroken);
+}
 
 TEST_F(MultiplexerTest, EachStreamGetsItsOwnBytesInOrderAndThenItsEnd) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
