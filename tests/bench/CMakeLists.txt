@@ -8,7 +8,7 @@ target_link_libraries(bench_client PRIVATE warnings)
 add_executable(cluster_client EXCLUDE_FROM_ALL cluster_client.cc)
 target_link_libraries(cluster_client PRIVATE warnings basics resp store)
 
-add_executable(delay_relay EXCLUDE_FROM_ALL delay_relay.cc)
+add_executable(delay_relay delay_relay.cc)
 target_link_libraries(delay_relay PRIVATE warnings basics Threads::Threads)
 
 # Preloaded into a server by the benchmark `threads`.

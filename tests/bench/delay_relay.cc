@@ -1,4 +1,4 @@
-// A TCP relay on loopback that delays the bytes of both directions, for the benchmark `distance`.
+// A TCP relay on loopback that delays the bytes of both directions, for redis-compat/zones.py.
 //   delay_relay LISTEN_PORT TARGET_PORT DELAY_MICROSECONDS
 // It buffers without limit, so it models the latency of a link and not its bandwidth or TCP's window.
 #include <arpa/inet.h>
