@@ -186,6 +186,8 @@ constexpr auto kRaftFields = std::to_array<FieldMetric>({
     {"raft_batches_total", "redraft_batches_total", "counter", "Group commit batches that this node proposed."},
     {"raft_batched_commands_total", "redraft_batched_commands_total", "counter", "Writes in group commit batches."},
     {"raft_read_rounds_total", "redraft_read_rounds_total", "counter", "ReadIndex rounds for linearizable reads."},
+    {"raft_marked_reads_total", "redraft_marked_reads_total", "counter",
+     "Proxied reads that a follower near the proxy has confirmed, which saves a round trip."},
     {"raft_log_bytes", "redraft_log_size_bytes", "gauge", "Disk space used by the Raft log."},
     {"raft_snapshot_bytes", "redraft_snapshot_size_bytes", "gauge", "Disk space used by snapshots."},
     {"raft_snapshot_index", "redraft_snapshot_index", "gauge", "Log index of the newest snapshot."},

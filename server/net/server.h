@@ -153,6 +153,10 @@ class Server final : public replica::Host, private ClientSink {
   replica::Session& client_connected(replica::ClientAddress address) override;
   std::span<char> input_space(replica::Session& session, std::size_t suggested) override;
   void client_input(replica::Session& session, std::size_t size) override;
+  void client_marked(replica::Session& session, std::uint64_t mark) override {
+    begin_turn();
+    replica_->client_marked(session, mark);
+  }
   void output_taken(replica::Session& session) override { replica_->output_taken(session); }
   void client_closed(replica::Session& session) override;
   bool admit_admin(const replica::ClientAddress& address) const override;

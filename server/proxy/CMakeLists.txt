@@ -9,7 +9,7 @@ add_library(proxy_core
   memory/client_memory.cc memory/message_turns.cc
   routing/every_leader_request.cc routing/ordered_replies.cc routing/pipeline_batch.cc routing/request_groups.cc
   routing/request_router.cc routing/script_texts.cc routing/shard_connections.cc routing/shard_directory.cc
-  watch/leader_watch.cc watch/member_checks.cc watch/node_query.cc watch/shard_log.cc)
+  watch/leader_watch.cc watch/member_checks.cc watch/near_follower.cc watch/node_query.cc watch/shard_log.cc)
 target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy_protocol resp)
 
 # The proxy port: its thread, its listeners and its sockets.

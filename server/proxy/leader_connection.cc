@@ -107,6 +107,7 @@ void LeaderConnection::exchange() {
   if (leader_ == nullptr && (dial_.failure() != nullptr || is_lost)) proxied_.note_cut_off();
   if (proxied_.has_paused_replay() && client_.is_between_requests()) proxied_.resume_replay();
   if (proxied_.is_throttled()) proxied_.send_requests();
+  if (leader_ != nullptr) leader_->want_marks(proxied_.may_await_read());
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
   upstream_.statistics.count(ErrorCause::kInDoubt, proxied_.take_doubts());
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "server/proxy/watch/near_follower.h"
+
 namespace redraft::proxy {
 
 std::string report_value(std::string text) {
@@ -70,6 +72,16 @@ void Proxy::tick() {
   watch_.tick();
   if (upstream_.is_standalone()) checks_.tick(watch_.is_idle());
   check_leaders();
+  upstream_.links.for_each([this](Link& link) { choose_follower(link); });
+}
+
+// Queries are destroyed only earlier in a tick, so the choice stays valid until the next one.
+void Proxy::choose_follower(Link& link) {
+  NodeQuery* follower =
+      upstream_.is_standalone() ? find_near_member(link, watch_.queries()) : find_own_follower(link, watch_.queries());
+  if (follower == nullptr) follower = find_near_member(link, checks_.queries());
+  link.confirm_with(follower == nullptr ? Link::Confirm()
+                                        : [follower](std::uint64_t mark) { follower->confirm(mark); });
 }
 
 void Proxy::advance_clients() {

@@ -62,6 +62,7 @@ class Proxy {
   void follow_cluster();
   [[nodiscard]] ShardLog& log_of(ShardId shard);
   void check_leaders();
+  void choose_follower(Link& link);
   [[nodiscard]] std::string check_own_leader();
   [[nodiscard]] std::string keep_link_up(ShardId shard, const std::string& address);
   [[nodiscard]] std::string outage() const;

@@ -3,7 +3,8 @@
 namespace redraft::protocol {
 namespace {
 
-constexpr std::size_t kViewElements = 7;
+constexpr std::size_t kViewElements = 9;
+constexpr std::size_t kViewElementsMin = 6;  // of release 0.5.0
 
 std::string routes_to_line(const Routes& routes) {
   return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard",
@@ -51,11 +52,13 @@ void View::write(resp::Writer& reply) const {
   reply.integer(is_home ? 1 : 0);
   reply.bulk(home_nodes);
   reply.bulk(live_members);
+  reply.integer(confirms_marks ? 1 : 0);
+  reply.integer(static_cast<std::int64_t>(leader_round_trip_us));
 }
 
 std::optional<View> View::parse(const resp::Reply& reply) {
   const std::vector<resp::Reply>& parts = reply.elements;
-  if (parts.size() < kViewElements - 1) return std::nullopt;
+  if (parts.size() < kViewElementsMin) return std::nullopt;
   View view;
   if (!parts[0].text.empty()) view.leader = from_line<Leader>(parts[0].text);
   if (!parts[1].text.empty()) view.routes = routes_from_line(parts[1].text);
@@ -64,7 +67,10 @@ std::optional<View> View::parse(const resp::Reply& reply) {
   view.election_timeout_ms = static_cast<std::uint64_t>(parts[3].integer);
   view.is_home = parts[4].integer != 0;
   view.home_nodes = parts[5].text;
-  if (parts.size() >= kViewElements) view.live_members = parts[6].text;
+  if (parts.size() < kViewElements) return view;
+  view.live_members = parts[6].text;
+  view.confirms_marks = parts[7].integer != 0;
+  view.leader_round_trip_us = static_cast<std::uint64_t>(parts[8].integer);
   return view;
 }
 

@@ -134,6 +134,9 @@ struct View {
   std::string home_nodes;  // separated by spaces; a node of another shard names only the leader
   // The members of the node's group that it reaches, and the node itself, separated by spaces. Release 0.5.0 has none.
   std::string live_members;
+  // The node accepts ConfirmMark, and as a follower it would be a quorum with its leader. False for release 0.5.0.
+  bool confirms_marks = false;
+  std::uint64_t leader_round_trip_us = 0;  // from the node; 0 if it leads, or does not know
 
   void write(resp::Writer& reply) const;
   [[nodiscard]] static std::optional<View> parse(const resp::Reply& reply);

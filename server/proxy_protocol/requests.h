@@ -177,6 +177,13 @@ struct ReportMismatch {
   static auto fields(auto& self) { return std::tie(self.expected_identity, self.address, self.reason); }
 };
 
+// Asks a follower to pass the mark to its leader (docs/internals/decisions/0040-read-marks.md). It has no reply.
+struct ConfirmMark {
+  static constexpr std::string_view kName = "CONFIRM";
+  std::uint64_t mark = 0;
+  static auto fields(auto& self) { return std::tie(self.mark); }
+};
+
 // ---- Older releases
 
 // Asks whether a subscriber may have missed a message that has no position.

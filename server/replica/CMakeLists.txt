@@ -54,7 +54,8 @@ add_library(group
   group/applying.cc group/archive_link.cc group/audit.cc group/changed_defaults.cc group/command_costs.cc
   group/consistency_check.cc group/distance.cc group/eviction.cc group/graph_builder.cc group/group.cc
   group/index_memory.cc group/index_scan.cc group/logged_clock.cc group/logical_clock.cc group/machine_memory.cc
-  group/data_limit.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc group/read_rounds.cc
+  group/data_limit.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc group/read_marks.cc
+  group/read_rounds.cc
   group/replicated_log.cc group/reservations.cc group/search_scans.cc group/snapshot_pace.cc group/snapshots.cc
   group/start_over.cc
   group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc)

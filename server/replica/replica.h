@@ -72,6 +72,8 @@ class Replica {
   [[nodiscard]] Session& client_connected(ClientAddress address);
   [[nodiscard]] std::span<char> input_space(Session& session, std::size_t suggested);
   void client_input(Session& session, std::size_t size);
+  // The session's proxy has sent this mark after all the input so far.
+  void client_marked(Session& session, std::uint64_t mark);
   // A client that was held since it read too little (Hold::kSlowReader) has nearly everything now.
   void output_taken(Session& session);
   void client_closed(Session& session);  // the host forgets the session with this call

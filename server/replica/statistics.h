@@ -48,9 +48,10 @@ struct Statistics {
   Rate syncs;
   Rate turns;  // of the loop
   Rate turns_us;
+  std::uint64_t marked_reads = 0;     // reads that a mark has confirmed before their ReadIndex round
   std::uint64_t proxy_deferrals = 0;  // how often a proxy was told to send requests again
-  std::uint64_t lost_writes = 0;     // proposed here, and then refused or in doubt
-  std::uint64_t leader_changes = 0;  // elections that this node has seen the end of
+  std::uint64_t lost_writes = 0;      // proposed here, and then refused or in doubt
+  std::uint64_t leader_changes = 0;   // elections that this node has seen the end of
   std::uint64_t expired_keys = 0;
   std::uint64_t expired_fields = 0;
   std::uint64_t expired_keys_active = 0;  // the part of expired_keys that no command has met first

@@ -36,6 +36,7 @@ TEST(ProtocolTest, ARequestIsEncodedAsItWasParsed) {
   expect_round_trip<CheckMissed>("CLIENT PROXIED MISSED 10 20");
   expect_round_trip<AnnounceResends>("CLIENT PROXIED RESENDS 1 2 3 4");
   expect_round_trip<AskView>("CLIENT PROXIED VIEW");
+  expect_round_trip<ConfirmMark>("CLIENT PROXIED CONFIRM 9223372036854775808");
 }
 
 TEST(ProtocolTest, AMalformedRequestIsNotParsed) {

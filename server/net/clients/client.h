@@ -151,6 +151,7 @@ class Client final : private multiplex::ByteStream::Owner {
   void on_data(std::string_view bytes) override;
   void on_end(multiplex::End end) override;
   void on_written() override { clients_.output_ready(*this); }
+  void on_mark(std::uint64_t mark) override { clients_.sink().client_marked(session_, mark); }
   void flush_to_stream();
   void received(ssize_t size, const uv_buf_t& buffer);
   void take_sealed();

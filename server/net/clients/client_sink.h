@@ -23,6 +23,7 @@ class ClientSink {
   [[nodiscard]] virtual replica::Session& client_connected(replica::ClientAddress address) = 0;
   [[nodiscard]] virtual std::span<char> input_space(replica::Session& session, std::size_t suggested) = 0;
   virtual void client_input(replica::Session& session, std::size_t size) = 0;
+  virtual void client_marked(replica::Session& /*session*/, std::uint64_t /*mark*/) {}
   virtual void output_taken(replica::Session& session) = 0;
   virtual void client_closed(replica::Session& session) = 0;
   [[nodiscard]] virtual bool admit_admin(const replica::ClientAddress& address) const = 0;

@@ -31,6 +31,12 @@ bool begins_with_many_short_requests(std::string_view input) {
   return true;
 }
 
+// Scripts and transactions count, because only the leader knows whether they write.
+bool may_need_barrier(const commands::Command& command) {
+  if (command.id == CommandId::kExec || command.id == CommandId::kWatch) return true;
+  return command.where == commands::Where::kLeader && !command.is(commands::kWrite);
+}
+
 }  // namespace
 
 // ---- The client's side
@@ -212,6 +218,7 @@ bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   }
   stream_.output.append(substitute.empty() ? raw.substr(stream_.ahead) : substitute);
   if (asks_for_stream(*request.command)) stream_.mode = Stream::Mode::kAwaitsReplication;
+  may_await_read_ = may_await_read() || may_need_barrier(command);
   queue_.push_back(std::move(request));
   return true;
 }

@@ -135,6 +135,8 @@ class ProxiedConnection {
   // Moves the client's requests to `to_leader`, if they can be sent now.
   void send_requests();
   [[nodiscard]] std::string& to_leader() { return stream_.output; }
+  // Returns false if none of the unanswered requests is a read.
+  [[nodiscard]] bool may_await_read() const { return may_await_read_ && !queue_.empty(); }
   // Returns true if the proxy must reconnect: to the address `leader()`, or to its own node if that address is empty.
   [[nodiscard]] bool wants_another() const { return phase_ == Phase::kLeft; }
   [[nodiscard]] const std::string& leader() const { return leader_; }
@@ -362,7 +364,8 @@ class ProxiedConnection {
 
   // The requests.
   RequestBuffer requests_;
-  std::deque<Request> queue_;  // those that are sent and unanswered
+  std::deque<Request> queue_;    // those that are sent and unanswered
+  bool may_await_read_ = false;  // a read has joined `queue_` since it was last empty
   // The previous leader's queue, until the next one has said which of its requests have run.
   std::deque<Request> abandoned_;
   Oldest oldest_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/planted.h"
+
 namespace redraft::proxy {
 namespace {
 
@@ -54,8 +56,15 @@ bool Link::admits_idle_waiter() const {
   return !waiters_.empty() && is_ready() && idle_handshakes_ < kIdleHandshakesMax;
 }
 
+// A follower gets a mark only after all the reads that it follows have arrived at the proxy.
 void Link::flush() {
-  if (streams_ != nullptr) streams_->flush();
+  if (streams_ == nullptr) return;
+  streams_->flush();
+  if (streams_->take_marked() && confirm_) {
+    confirm_(planted::is(planted::Bug::kMarkConfirmedBeforeRead) ? mark_ + 1 : mark_);
+    ++mark_;
+  }
+  streams_->set_mark(confirm_ ? mark_ : 0);
 }
 
 bool Link::has_work() const {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -34,11 +35,14 @@ class Link {
   };
   using Place = std::list<Waiter*>::iterator;
   using Failure = Opening::Failure;
+  // Sends a mark to a follower of the link's node (docs/internals/decisions/0040-read-marks.md).
+  using Confirm = std::function<void(std::uint64_t mark)>;
 
   // An empty `address` is that of this process's node. `name` tells the node which earlier link this one replaces.
   Link(Host& host, Credentials& credentials, store::ShardId shard, std::string address, std::string name)
       : host_(host), credentials_(credentials), shard_(shard), address_(std::move(address)), name_(std::move(name)) {}
 
+  [[nodiscard]] const std::string& address() const { return address_; }
   [[nodiscard]] State state() const { return streams_ != nullptr && streams_->ended() ? State::kDown : state_; }
   [[nodiscard]] bool is_ready() const { return state() == State::kOpen || state() == State::kOlderRelease; }
   // Returns true if the node is there, even if it is too busy to answer.
@@ -57,6 +61,8 @@ class Link {
   void end_idle_handshake() { --idle_handshakes_; }
   // Connects although no client waits, but not often.
   void keep_up();
+  // Makes a mark follow the reads, unless `confirm` is empty.
+  void confirm_with(Confirm confirm) { confirm_ = std::move(confirm); }
 
   // Call these in each event loop iteration, outside the sockets' callbacks: before and after the clients act.
   void step();
@@ -87,6 +93,10 @@ class Link {
 
   std::optional<Opening> opening_;                   // while it is kOpening
   std::unique_ptr<multiplex::Multiplexer> streams_;  // while it is kOpen
+
+  Confirm confirm_;
+  // No follower has been sent this mark or a later one. The start is random, so that no other link has the same marks.
+  std::uint64_t mark_ = host_.random_number() / 2 + 1;
 
   std::list<Waiter*> waiters_;
   std::size_t idle_handshakes_ = 0;

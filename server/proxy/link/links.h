@@ -20,6 +20,9 @@ class Links {
   [[nodiscard]] const Credentials& credentials() const { return credentials_; }
   // Returns the link to the node at `address`, which is expected to be in `shard`.
   [[nodiscard]] Link& to(store::ShardId shard, const std::string& address);
+  void for_each(const auto& visit) {
+    for (auto& [name, link] : by_name_) visit(link);
+  }
 
   // These call the functions of the same names on all links.
   void step();

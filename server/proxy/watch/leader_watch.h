@@ -33,7 +33,7 @@ class LeaderWatch {
   // Call it in each event loop iteration, outside the sockets' callbacks.
   [[nodiscard]] News step();
   [[nodiscard]] std::size_t answering_nodes() const;
-  [[nodiscard]] const NodeQueries& queries() const { return queries_; }
+  [[nodiscard]] NodeQueries& queries() { return queries_; }
   // Returns true if this is a standalone proxy, no client has waited at the last tick, and the leader answers.
   [[nodiscard]] bool is_idle() const { return is_idle_; }
 

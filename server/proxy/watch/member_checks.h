@@ -21,6 +21,7 @@ class MemberChecks {
   // Call it in each event loop iteration, outside the sockets' callbacks.
   void step();
 
+  [[nodiscard]] NodeQueries& queries() { return others_; }
   // Returns the reason for each such node, by its address.
   [[nodiscard]] const std::map<std::string, std::string>& unusable() const { return unusable_; }
   // Returns true if this node of another shard has said that it knows no leader.

@@ -8,6 +8,8 @@ namespace {
 constexpr std::uint64_t kOverdueAfter_ms = 2000;
 constexpr std::uint64_t kQueryOpeningEvery_ms = 300;
 constexpr std::uint64_t kReportEvery_ms = 500;
+// The first questions of a connection follow each other at once, because one may misjudge the node's distance.
+constexpr std::uint64_t kFirstQuestions = 4;
 constexpr std::size_t kViewBytesMax = std::size_t{4} << 20;
 
 }  // namespace
@@ -44,6 +46,14 @@ void NodeQuery::ask(std::uint64_t interval_s) {
   }
   ++awaited_replies_;
   asked_ms_ = host.now_ms();
+  asked_us_ = host.now_us();
+  socket_->write(output_);
+}
+
+void NodeQuery::confirm(std::uint64_t mark) {
+  if (socket_ == nullptr || socket_->unsent() > 0) return;
+  output_ += protocol::encode(protocol::ConfirmMark{mark});
+  socket_->write(output_);
 }
 
 bool NodeQuery::is_overdue() const {
@@ -59,7 +69,10 @@ bool NodeQuery::step() {
   }
   if (socket_ == nullptr) return false;
   socket_->write(output_);
-  if (!input_.empty() && take_replies()) return true;
+  if (!input_.empty() && take_replies()) {
+    if (!address_.empty() && ++answers_ < kFirstQuestions) ask(interval_s_);
+    return true;
+  }
   const bool is_silent = !address_.empty() && is_overdue();
   if (!has_closed_ && !is_silent && input_.size() <= kViewBytesMax) return false;
   disconnect({is_silent ? "no reply in time" : "the connection was closed"});
@@ -82,6 +95,8 @@ bool NodeQuery::take_replies() {
     if (--awaited_replies_ > 0) continue;
     view_ = View::parse(read.reply);
     view_ms_ = links_.host().now_ms();
+    const std::uint64_t now_us = links_.host().now_us();
+    round_trips_.add(now_us - asked_us_, now_us);
     failure_ = {view_ ? "" : "it is not ready"};
     return true;
   }
@@ -97,6 +112,8 @@ void NodeQuery::disconnect(Opening::Failure failure) {
   input_.clear();
   has_closed_ = false;
   awaited_replies_ = 0;
+  round_trips_ = {};
+  answers_ = 0;
 }
 
 }  // namespace redraft::proxy

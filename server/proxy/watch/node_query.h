@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/round_trips.h"
 #include "server/proxy/link/opening.h"
 #include "server/proxy/upstream.h"
 
@@ -27,12 +28,16 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
 
   // Asks unless the previous question is unanswered. The node is told to expect the next within `interval_s`.
   void ask(std::uint64_t interval_s = 1);
+  // Asks the node to pass the mark to its leader. The mark is dropped if the node does not keep up.
+  void confirm(std::uint64_t mark);
   // Call it in each event loop iteration, outside the sockets' callbacks. Returns true if `view` has changed.
   [[nodiscard]] bool step();
 
   // Returns the last view, unless the connection has failed since. Another node than the own one also fails by silence.
   [[nodiscard]] const std::optional<View>& view() const { return view_; }
   [[nodiscard]] std::uint64_t view_ms() const { return view_ms_; }
+  // Returns the shortest time that a recent question has taken. Requires a view.
+  [[nodiscard]] std::uint64_t round_trip_us() const { return round_trips_.shortest_us(); }
   // Returns why there is no view. The reason is empty until the first failure.
   [[nodiscard]] const Opening::Failure& failure() const { return failure_; }
   // Returns true if the last question has been unanswered for seconds.
@@ -59,6 +64,9 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
   std::string input_;
   std::size_t awaited_replies_ = 0;  // the last one is the view
   std::uint64_t asked_ms_ = 0;
+  std::uint64_t asked_us_ = 0;
+  RoundTrips round_trips_;
+  std::uint64_t answers_ = 0;  // on this connection
   std::uint64_t reported_ms_ = 0;
   std::uint64_t interval_s_ = 1;
   std::optional<View> view_;

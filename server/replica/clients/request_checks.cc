@@ -75,6 +75,7 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
     return true;
   }
   if (command != nullptr && command->id == CommandId::kClientProxied) {
+    if (proxied_.confirm_mark(session, arguments)) return true;
     if (ProxiedClients::note_readers(session, arguments) || proxied_.proofs().screen(session, arguments)) return true;
   }
   // A connection that begins with this command stays at its node, because a proxy port needs a leader.

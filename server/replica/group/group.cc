@@ -86,6 +86,7 @@ void Group::handle_output(const raft::Output& output) {
   }
   if (!output.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : output.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);
+  for (const raft::ConfirmedMark& confirmed : output.confirmed_marks) marks_.confirm(confirmed.mark, confirmed.index);
   if (output.leader_status || !output.lost_reads.empty()) raft_changes_.role = true;
   // Record the step-down time now. Raft may step down at a yield point in the middle of an event loop iteration, and
   // `follow` would record the time too late.

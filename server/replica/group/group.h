@@ -17,6 +17,7 @@
 #include "server/replica/group/memory_limiter.h"
 #include "server/replica/group/pipeline.h"
 #include "server/replica/group/poison/poison_recovery.h"
+#include "server/replica/group/read_marks.h"
 #include "server/replica/group/read_rounds.h"
 #include "server/replica/group/replicated_log.h"
 #include "server/replica/group/snapshots.h"
@@ -207,6 +208,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   // Reads
   [[nodiscard]] ReadRounds& reads() { return reads_; }
   [[nodiscard]] const ReadRounds& reads() const { return reads_; }
+  [[nodiscard]] ReadMarks& marks() { return marks_; }
   // Returns the leader's clock if this node is the leader, and otherwise the clock of the newest applied entry.
   [[nodiscard]] std::uint64_t clock_ms() { return leading() ? clock_.read_ms(now_) : state_.store()->clock_ms(); }
   // Returns the time since the beginning of this event loop iteration, at which `clock_ms` was read.
@@ -333,6 +335,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   ReplicatedLog log_;
   Pipeline pipeline_;
   ReadRounds reads_;
+  ReadMarks marks_;
   LogicalClock clock_;
   LoggedClock logged_clock_;
   Snapshots snapshots_;

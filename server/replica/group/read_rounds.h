@@ -41,6 +41,8 @@ class ReadRounds {
   // Returns the sessions whose round has passed at the index `applied`, in order. `served` removes the first one.
   [[nodiscard]] std::span<const SessionId> ready(raft::LogIndex applied);
   void served() { ++served_; }
+  // Adds a session to those that `ready` returns, because its reads no longer need their round.
+  void add_ready(SessionId session) { passing_.push_back(session); }
   // Removes and returns all rounds, confirmed or not. Call it when the leader changes.
   [[nodiscard]] std::vector<Round> take_all();
 

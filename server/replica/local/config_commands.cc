@@ -237,6 +237,7 @@ void config_resetstat(LocalContext& context) {
                                  &statistics.batched_commands, &statistics.read_rounds, &statistics.syncs}) {
     restart(*rate);
   }
+  statistics.marked_reads = 0;
   statistics.expired_keys = 0;
   statistics.expired_fields = 0;
   statistics.expired_keys_active = 0;

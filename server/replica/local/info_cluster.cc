@@ -141,6 +141,7 @@ void Info::raft() {
   number("raft_batches_total", statistics_.batches.total);
   number("raft_batched_commands_total", statistics_.batched_commands.total);
   number("raft_read_rounds_total", statistics_.read_rounds.total);
+  number("raft_marked_reads_total", statistics_.marked_reads);
   number("raft_syncs_total", statistics_.syncs.total);
   number("raft_leader_changes", statistics_.leader_changes);
   number("raft_lost_writes", statistics_.lost_writes);

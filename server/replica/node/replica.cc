@@ -34,6 +34,10 @@ std::span<char> Replica::input_space(Session& session, std::size_t suggested) {
 void Replica::client_input(Session& session, std::size_t size) {
   node_->clients().input().received(session, size);
 }
+void Replica::client_marked(Session& session, std::uint64_t mark) {
+  if (!session.pending.empty()) node_->group().marks().add(mark, {session.id(), session.pending.back().number});
+}
+
 void Replica::output_taken(Session& session) {
   node_->clients().output_taken(session);
 }

@@ -89,7 +89,7 @@ class Trust(unittest.TestCase):
             self.assertEqual(prove(connection, "WATCH", secret="of the nodes").value, b"WRONGNODE secret")
             self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
             self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
-            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 7)
+            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 9)
             self.assertTrue(connection.call("CLIENT", "PROXIED", "MISMATCH", "a", "b", "c").is_error)
             self.assertRegex(connection.call("GET", "k").value, b"^NOAUTH")
 

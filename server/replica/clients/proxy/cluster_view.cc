@@ -22,7 +22,9 @@ void ClusterView::describe(const Session& session, resp::Writer& reply) const {
                  .election_timeout_ms = settings_.values().election_timeout_ms,
                  .is_home = is_home(),
                  .home_nodes = list_home_nodes(session),
-                 .live_members = list_live_members(session)}
+                 .live_members = list_live_members(session),
+                 .confirms_marks = confirms_marks(),
+                 .leader_round_trip_us = leader_round_trip_us()}
       .write(reply);
 }
 
@@ -98,6 +100,19 @@ std::string ClusterView::list_live_members(const Session& session) const {
     if (member.id.value == self_.node || peers_.view(member.id.value).up) text += address_of(session, member) + ' ';
   }
   return text;
+}
+
+// The answer only saves useless marks, because the leader decides. A proxy keeps it for seconds, so it is the same in
+// every role, and a node that has no configuration yet says yes.
+bool ClusterView::confirms_marks() const {
+  constexpr std::size_t kVotersMax = 3;
+  if (settings_.values().read_mode != ReadMode::kReadIndex || group_.voters() > kVotersMax) return false;
+  const raft::Raft* const raft = group_.raft();
+  return raft == nullptr || group_.voters() == 0 || raft->configuration().is_voter(raft->id());
+}
+
+std::uint64_t ClusterView::leader_round_trip_us() const {
+  return group_.leader_known() ? peers_.view(group_.raft()->leader().value).shortest_round_trip_us : 0;
 }
 
 }  // namespace redraft::replica

@@ -33,6 +33,8 @@ class ClusterView {
   [[nodiscard]] bool is_home() const;
   [[nodiscard]] std::string list_home_nodes(const Session& session) const;
   [[nodiscard]] std::string list_live_members(const Session& session) const;
+  [[nodiscard]] bool confirms_marks() const;
+  [[nodiscard]] std::uint64_t leader_round_trip_us() const;
   [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
 
   const Settings& settings_;

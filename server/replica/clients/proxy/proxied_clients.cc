@@ -39,6 +39,11 @@ bool accepts_notes(const Session& session) {
   return session.proxy.link != nullptr && !session.is_proxied_replica();
 }
 
+// Returns true for a connection on which a proxy follows the cluster. No request of a client arrives on it.
+bool is_watcher(const Session& session) {
+  return !session.proxy.active && (session.proxy.watches || session.address().peer == kProxySocketAddress);
+}
+
 // Returns the time that is `milliseconds` before `from_us`, but at least 1.
 std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
   return milliseconds < from_us / 1000 ? from_us - milliseconds * 1000 : 1;
@@ -65,8 +70,7 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
 // ---- CLIENT PROXIED
 
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
-  if (!session.proxy.active && (session.proxy.watches || session.address().peer == kProxySocketAddress))
-    return serve_watcher(session, arguments, reply);
+  if (is_watcher(session)) return serve_watcher(session, arguments, reply);
   if (!session.proxy.active || protocol::parse<protocol::Forged>(arguments)) return reply.error(kOnlyForProxies);
   const auto address = protocol::parse<protocol::SetAddress>(arguments);
   if (address || (protocol::parse<protocol::ShareConnection>(arguments) && !session.on_standalone_link())) {
@@ -177,6 +181,13 @@ void ProxiedClients::serve_watcher(const Session& session, Arguments arguments, 
   if (!mismatch || session.proxy.watches) return reply.error("ERR syntax error");
   proofs_.note_mismatch(mismatch->expected_identity, mismatch->address, mismatch->reason);
   reply.ok();
+}
+
+bool ProxiedClients::confirm_mark(const Session& session, Arguments arguments) {
+  const auto request = protocol::parse<protocol::ConfirmMark>(arguments);
+  if (!request || !is_watcher(session)) return false;
+  if (group_.raft() != nullptr && !group_.removed()) group_.feed(raft::ConfirmMark{request->mark});
+  return true;
 }
 
 bool ProxiedClients::note_readers(Session& session, Arguments arguments) {

@@ -41,6 +41,9 @@ class ProxiedClients {
   // Handles CLIENT PROXIED FOR, which has no reply and does not wait for earlier requests. Returns false for any other
   // form, and on a connection that does not multiplex reads.
   [[nodiscard]] static bool note_readers(Session& session, Arguments arguments);
+  // Handles CLIENT PROXIED CONFIRM, which has no reply. Returns false for any other form, and unless a proxy asks for
+  // the view on this connection.
+  [[nodiscard]] bool confirm_mark(const Session& session, Arguments arguments);
   // Holds the session and returns true if its next command must wait until the other proxied connections have moved to
   // this new leader.
   [[nodiscard]] bool hold(Session& session, const commands::Command& command, Arguments arguments);

@@ -27,6 +27,7 @@ ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueu
                        Reads& reads)
     : host_(services.host),
       group_(services.group),
+      statistics_(services.statistics),
       sessions_(services.sessions),
       output_(services.output),
       closer_(closer),
@@ -81,7 +82,27 @@ void ReplyOrder::drain_all(std::span<const SessionId> sessions) {
   }
 }
 
+// A confirmed mark proves what a quorum's replies to a round would, so its reads move to a round that has passed in
+// that way. The reads after a write have to wait for a round trip anyway.
+void ReplyOrder::pass_marked_reads() {
+  ReadRounds& rounds = group_.reads();
+  while (const std::optional<ReadMarks::Reader> reader = group_.marks().take_passed(group_.state().applied())) {
+    Session* const session = sessions_.find(reader->session);
+    if (session == nullptr) continue;
+    std::uint64_t passed = 0;
+    for (Pending& pending : session->pending) {
+      if (pending.kind == Pending::Kind::kWrite || pending.number > reader->last_request) break;
+      if (pending.cancelled || pending.round <= rounds.passed()) continue;
+      pending.round = rounds.passed_by_quorum();
+      ++passed;
+    }
+    statistics_.marked_reads += passed;
+    if (passed != 0) rounds.add_ready(session->id());
+  }
+}
+
 void ReplyOrder::serve_passed_rounds() {
+  pass_marked_reads();
   const Slice slice(host_);
   std::size_t prefetched = 0;
   std::size_t served = 0;

@@ -22,7 +22,7 @@ class ReplyOrder {
   void drain(Session& session);
   // Calls `drain` for each of these sessions that is still connected.
   void drain_all(std::span<const SessionId> sessions);
-  // Serves the reads whose ReadIndex round has passed, until the time slice is over.
+  // Serves the reads whose ReadIndex round or mark has passed, until the time slice is over.
   void serve_passed_rounds();
   // Called when leadership changes. Redirects the reads that wait for a ReadIndex round, in request order.
   void cancel_reads();
@@ -51,8 +51,11 @@ class ReplyOrder {
   [[nodiscard]] static bool read_awaits_write(const Session& session);
 
  private:
+  void pass_marked_reads();
+
   Host& host_;
   Group& group_;
+  Statistics& statistics_;
   Sessions& sessions_;
   ClientOutput& output_;
   Closer& closer_;
