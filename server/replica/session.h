@@ -289,6 +289,8 @@ class Session {
   // Returns true if the session waits for no reply and can dispatch its next request.
   [[nodiscard]] bool idle() const { return pending.empty() && !held() && !closing; }
   [[nodiscard]] bool awaits_write() const { return !pending.empty() && pending.front().kind == Pending::Kind::kWrite; }
+  // Returns the position in the input at which the request that is being dispatched ends.
+  [[nodiscard]] std::uint64_t request_end() const { return traffic.bytes_in() - input.size() + parser.consumed(); }
   // No acknowledged write of this client is past that log index, on this node or at an earlier leader.
   [[nodiscard]] std::uint64_t writes_up_to() const {
     return std::max(writes.last_index, proxy.link != nullptr ? proxy.link->inherited_index : 0);

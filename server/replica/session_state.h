@@ -54,6 +54,8 @@ struct ProxyState {
   bool watches = false;
   // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
   std::uint64_t proven_request = 0;
+  // A confirmed mark follows this many bytes of the input, so the reads among them need no ReadIndex round.
+  std::uint64_t marked_bytes = 0;
   std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature
   std::unique_ptr<LinkRequest> link_request;  // only with Hold::kBecomingLink
   std::unique_ptr<ProxyLink> link;

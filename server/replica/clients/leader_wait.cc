@@ -10,7 +10,7 @@ LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready)
 // The leaderless-wait timeout starts when the request arrived, or when the leader was lost if that was later. This way
 // the timeouts of pipelined requests do not add up.
 bool LeaderWait::hold(Session& session) {
-  const std::uint64_t end = session.traffic.bytes_in() - session.input.size() + session.parser.consumed();
+  const std::uint64_t end = session.request_end();
   const std::uint64_t lost_us = leader_lost_us_.value_or(now_.monotonic_us);
   const std::uint64_t since_us = std::max(session.arrivals.of_request(end), lost_us);
   const std::uint64_t until_us = since_us + std::uint64_t{settings_.values().leaderless_wait_ms} * 1000;

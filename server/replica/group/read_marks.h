@@ -19,10 +19,11 @@ class ReadMarks {
   // The most marks and waiting readers that are kept.
   static constexpr std::size_t kSizeMax = 16384;
 
-  // The requests of a session up to the number `last_request`.
+  // What a session has received before a mark.
   struct Reader {
     SessionId session = kNoSession;
-    std::uint64_t last_request = 0;
+    std::uint64_t last_request = 0;  // the number of its newest pending request
+    std::uint64_t input_bytes = 0;   // since the connection began; they include the requests that are still held
   };
 
   // Call it when the mark arrives after the reader's requests.

@@ -35,7 +35,8 @@ void Replica::client_input(Session& session, std::size_t size) {
   node_->clients().input().received(session, size);
 }
 void Replica::client_marked(Session& session, std::uint64_t mark) {
-  if (!session.pending.empty()) node_->group().marks().add(mark, {session.id(), session.pending.back().number});
+  if (session.pending.empty()) return;
+  node_->group().marks().add(mark, {session.id(), session.pending.back().number, session.traffic.bytes_in()});
 }
 
 void Replica::output_taken(Session& session) {

@@ -35,6 +35,11 @@ bool follows_own_eviction(Group& group, Session& session) {
   return group.evicting();
 }
 
+// Returns true if the request that is being dispatched was held, and a mark after it has been confirmed meanwhile.
+bool precedes_confirmed_mark(const Session& session) {
+  return session.proxy.marked_bytes != 0 && session.request_end() <= session.proxy.marked_bytes;
+}
+
 // Returns true if a script that has only read must be logged, because the proxy may resend it together with later
 // writes of its pipeline. A script that has failed may have been killed, and is never logged.
 bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
@@ -121,6 +126,10 @@ inline void Reads::place(Session& session, Pending& read) {
     read.round = group_.reads().passed();
   } else if (session.tracking != nullptr && follows_own_eviction(group_, session)) {
     read.batch = group_.want_entry(session.id());
+  } else if (precedes_confirmed_mark(session)) {
+    read.round = group_.reads().passed_by_quorum();
+    ++statistics_.marked_reads;
+    if (session.pending.empty()) group_.reads().add_ready(session.id());
   } else {
     read.round = group_.reads().join(session.id());
   }

@@ -1,5 +1,6 @@
 #include "server/replica/clients/reads/reply_order.h"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <optional>
@@ -89,6 +90,7 @@ void ReplyOrder::pass_marked_reads() {
   while (const std::optional<ReadMarks::Reader> reader = group_.marks().take_passed(group_.state().applied())) {
     Session* const session = sessions_.find(reader->session);
     if (session == nullptr) continue;
+    session->proxy.marked_bytes = std::max(session->proxy.marked_bytes, reader->input_bytes);
     std::uint64_t passed = 0;
     for (Pending& pending : session->pending) {
       if (pending.kind == Pending::Kind::kWrite || pending.number > reader->last_request) break;
