@@ -83,6 +83,8 @@ int main(int argc, char** argv) {
   const sockaddr_in back = loopback(argv[2]);
   const std::chrono::microseconds delay(std::stoi(argv[3]));
   const Socket listener = own(socket(AF_INET, SOCK_STREAM, 0));
+  const int on = 1;
+  setsockopt(listener->get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (bind(listener->get(), reinterpret_cast<const sockaddr*>(&front), sizeof front) != 0 ||
       listen(listener->get(), 16) != 0) {
     std::perror("delay_relay: cannot listen");
