@@ -98,8 +98,9 @@ class Sharded:
     def nodes(self):
         return [node for group in self.groups for node in group]
 
-    def start_group(self, size=1, *options, wait=True, server=SERVER):
-        """Starts a group that has met no other, and returns its nodes. Without options it has all slots."""
+    def start_group(self, size=1, *options, wait=True, server=SERVER, prepare=lambda group: None):
+        """Starts a group that has met no other, and returns its nodes. Without options it has all slots. `prepare` may
+        change the nodes' commands first."""
         ports = free_ports(size)
         members = ",".join(f"{i + 1}=127.0.0.1:{port}@{port + PEER_PORT_OFFSET}" for i, port in enumerate(ports))
         group, environment = [], next(self.environments, None)
@@ -114,7 +115,9 @@ class Sharded:
                 command += ["--proxy-port", proxy_port]
             group.append(Process(directory, port, [*command, *self.options, *options], environment))
             group[-1].proxy_port = proxy_port
-            group[-1].start()
+        prepare(group)
+        for node in group:
+            node.start()
         self.groups.append(group)
         self.started += group
         if wait:
