@@ -215,6 +215,7 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
     void on_data(std::string_view bytes) override;
     void on_end(multiplex::End end) override;
     void on_written() override;
+    void on_mark(std::uint64_t mark) override;
 
     Node& node;
     const std::uint64_t number;

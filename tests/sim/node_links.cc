@@ -61,6 +61,13 @@ void Node::LinkStream::on_written() {
   node.to_flush_.push_back(number);
 }
 
+// The replica gets the input before the mark now, as it does in the server, and the later input after the mark.
+void Node::LinkStream::on_mark(std::uint64_t mark) {
+  Connection& connection = node.connections_.at(number);
+  if (node.io_threads == 0) node.read_socket(connection);
+  node.replica_->client_marked(*connection.session, mark);
+}
+
 Node::Connection* Node::find_socket(std::uint64_t number) {
   if (const auto link = link_sockets_.find(number); link != link_sockets_.end()) return &link->second->wire();
   const auto found = connections_.find(number);

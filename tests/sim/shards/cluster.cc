@@ -284,7 +284,11 @@ Cluster::Cluster(const ShardPlan& shard_plan)
   }
   for (std::uint64_t from = 0; from < nodes_.size(); ++from) {
     for (std::uint64_t to = 0; to < nodes_.size(); ++to) {
-      if (from / plan.nodes_per_shard == to / plan.nodes_per_shard) continue;
+      if (from / plan.nodes_per_shard == to / plan.nodes_per_shard) {
+        const std::uint64_t low_us = plan.zone_delay_us;
+        if (low_us != 0) network.set_own_delay_us(from + 1, to + 1, low_us, low_us + 200);
+        continue;
+      }
       const std::uint64_t high_us = random.between(100, plan.delay_max_us);
       network.set_own_delay_us(from + 1, to + 1, high_us / 4, high_us);
     }
@@ -299,16 +303,20 @@ Shard* Cluster::owner_of(std::uint32_t slot) const {
 }
 
 ProxyPort& Cluster::proxy_port(Node& node) {
-  return proxy_ports_
-      .try_emplace(node.id(), &node, std::vector<std::string>(), nodes_, schedule, network, plan.seed + node.id())
-      .first->second;
+  const auto [port, is_new] = proxy_ports_.try_emplace(node.id(), &node, std::vector<std::string>(), nodes_, schedule,
+                                                       network, plan.seed + node.id());
+  if (is_new) port->second.sockets().set_zone(ProxySockets::zone_of(node), plan.zone_delay_us);
+  return port->second;
 }
 
 ProxyPort& Cluster::start_standalone_proxy(const std::vector<Node*>& seeds) {
   std::vector<std::string> addresses;
   addresses.reserve(seeds.size());
   for (const Node* node : seeds) addresses.push_back(host_of(*node) + ':' + std::to_string(port_of(*node)));
-  return standalone_proxies_.emplace_back(nullptr, std::move(addresses), nodes_, schedule, network, random.next());
+  ProxyPort& proxy =
+      standalone_proxies_.emplace_back(nullptr, std::move(addresses), nodes_, schedule, network, random.next());
+  proxy.sockets().set_zone(ProxySockets::zone_of(*seeds.front()), plan.zone_delay_us);
+  return proxy;
 }
 
 Outcome Cluster::summary() const {

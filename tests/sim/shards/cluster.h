@@ -117,7 +117,7 @@ class Cluster {
   [[nodiscard]] Shard* owner_of(std::uint32_t slot) const;
   // Returns the node's proxy port. The first call opens it, because even an idle port costs time.
   [[nodiscard]] ProxyPort& proxy_port(Node& node);
-  // Starts a standalone proxy that is given the addresses of these nodes.
+  // Starts a standalone proxy that is given the addresses of these nodes, in the zone of the first.
   [[nodiscard]] ProxyPort& start_standalone_proxy(const std::vector<Node*>& seeds);
   // Returns `outcome` with the totals of the run so far.
   [[nodiscard]] Outcome summary() const;

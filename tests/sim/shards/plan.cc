@@ -85,6 +85,7 @@ void draw_proxies_and_lasting_cuts(Random& random, ShardPlan& plan) {
   if (random.chance(1, 2)) plan.proxied_clients = random.between(1, plan.clients);
   if (random.chance(1, 5)) plan.fault_ms[FaultKind::kLastingCut] = random.skewed(500, 2'000);
   plan.retries_writes = plan.proxied_clients == 0 || !random.chance(1, 6);
+  if (plan.proxied_clients != 0 && random.chance(1, 2)) plan.zone_delay_us = random.between(500, 3'000);
 }
 
 // Returns null if the seed is a mixed run.
@@ -166,6 +167,7 @@ std::string ShardPlan::describe() const {
   say(disorders_only_pieces ? "disorder of pieces one of" : "disorder one of", disorder_one_of);
   say("skew", shard_skew_ms);
   say("delay", delay_max_us);
+  say("zone delay", zone_delay_us);
   say("disk", disk_high_us);
   say("election timeout", election_timeout_ms);
   say("snapshot entries", snapshot_entries);

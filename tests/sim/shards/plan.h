@@ -52,6 +52,8 @@ struct ShardPlan {
   bool disorders_only_pieces = false;           // the disorder spares all messages but the pieces of moves
   std::uint64_t shard_skew_ms = 0;              // how far each shard's wall clocks may be off
   std::uint64_t delay_max_us = 300;             // between shards
+  // The delay between the nodes of a shard, and between a proxy and the nodes of other zones. 0: there is one zone.
+  std::uint64_t zone_delay_us = 0;
   std::uint64_t disk_high_us = 400;
 
   std::uint32_t election_timeout_ms = 300;

@@ -89,16 +89,29 @@ void ProxySockets::reset(std::uint64_t delay_us) {
     if (wire.node == own_ || wire.handle == nullptr || wire.number == 0) continue;
     if (random_.chance(1, 2)) wire.outgoing.resize(random_.below(wire.outgoing.size() + 1));
     wire.stalled_until_us = schedule_.now_us() + delay_us;
+    wire.was_reset = true;
     transfer_later(id, 0);
     std::exchange(wire.handle, nullptr)->owner().on_end(multiplex::End::kClosed);
   }
   end_turn_();
 }
 
+void ProxySockets::cross_zones(std::uint64_t id, std::function<void(Wire&)> arrive) {
+  Wire& wire = wires_.at(id);
+  if (zone_delay_us_ == 0 || zone_of(*wire.node) == zone_) return arrive(wire);
+  schedule_.after(zone_delay_us_, [this, id, arrive = std::move(arrive)] {
+    if (wires_.contains(id) && !wires_.at(id).was_reset) arrive(wires_.at(id));
+  });
+}
+
 void ProxySockets::send(std::uint64_t id, std::string_view bytes) {
   if (bytes.empty() || !wires_.contains(id) || wires_.at(id).handle == nullptr) return;
-  wires_.at(id).outgoing += bytes;
-  transfer_later(id, random_.below(kSocketDelayMax_us));
+  ++wires_.at(id).crossing;
+  cross_zones(id, [this, id, sent = std::string(bytes)](Wire& wire) {
+    --wire.crossing;
+    wire.outgoing += sent;
+    transfer_later(id, random_.below(kSocketDelayMax_us));
+  });
 }
 
 void ProxySockets::send_heartbeat_later(std::uint64_t id) {
@@ -110,14 +123,18 @@ void ProxySockets::send_heartbeat_later(std::uint64_t id) {
 
 void ProxySockets::on_bytes(std::uint64_t token, std::string_view bytes) {
   if (!wires_.contains(token)) return;
-  wires_.at(token).incoming += bytes;
-  transfer_later(token, 0);
+  cross_zones(token, [this, token, received = std::string(bytes)](Wire& wire) {
+    wire.incoming += received;
+    transfer_later(token, 0);
+  });
 }
 
 void ProxySockets::on_closed(std::uint64_t token) {
   if (!wires_.contains(token)) return;
-  wires_.at(token).ended = true;
-  transfer_later(token, 0);
+  cross_zones(token, [this, token](Wire& wire) {
+    wire.ended = true;
+    transfer_later(token, 0);
+  });
 }
 
 void ProxySockets::transfer_later(std::uint64_t id, std::uint64_t delay_us) {
@@ -138,6 +155,7 @@ void ProxySockets::transfer(std::uint64_t id) {
       node.client_sends(wire.number, std::exchange(wire.outgoing, {}));
       return transfer_later(id, random_.below(kRetransmitAfter_us / 10));
     }
+    if (wire.crossing != 0 && !wire.was_reset) return transfer_later(id, zone_delay_us_);
     if (wire.number != 0) node.client_closes(wire.number);
     wires_.erase(id);
     return;

@@ -33,6 +33,14 @@ class ProxySockets final : private ClientEnd {
   [[nodiscard]] std::unique_ptr<multiplex::Socket> open(Node& node);
   [[nodiscard]] std::unique_ptr<proxy::Host::Attempt> connect(Node& node, proxy::Host::Connected connected);
 
+  // The nodes of a shard are in different zones.
+  [[nodiscard]] static std::uint64_t zone_of(const Node& node) { return node.id() % 3; }
+  // Delays the bytes to and from the nodes of other zones. Call it before the first connection.
+  void set_zone(std::uint64_t zone, std::uint64_t delay_us) {
+    zone_ = zone;
+    zone_delay_us_ = delay_us;
+  }
+
   // ---- Faults of the present connections to other machines
   void stall(std::uint64_t duration_us);
   // The proxy sees the reset at once. The node gets a part of the bytes in flight and then the reset, after the delay.
@@ -53,6 +61,8 @@ class ProxySockets final : private ClientEnd {
     std::string outgoing = {};
     std::string incoming = {};
     std::uint64_t stalled_until_us = 0;
+    std::uint64_t crossing = 0;  // the proxy's writes that are on their way to another zone
+    bool was_reset = false;
     bool heartbeats_are_paused = false;
     bool ended = false;
     bool scheduled = false;
@@ -60,6 +70,8 @@ class ProxySockets final : private ClientEnd {
 
   void on_bytes(std::uint64_t token, std::string_view bytes) override;
   void on_closed(std::uint64_t token) override;
+  // Runs `arrive` on the wire after the delay between the zones, if there is one.
+  void cross_zones(std::uint64_t id, std::function<void(Wire&)> arrive);
   void send(std::uint64_t id, std::string_view bytes);
   void send_heartbeat_later(std::uint64_t id);
   void transfer_later(std::uint64_t id, std::uint64_t delay_us);
@@ -74,6 +86,8 @@ class ProxySockets final : private ClientEnd {
   std::function<void()> end_turn_;
   std::map<std::uint64_t, Wire> wires_;
   std::uint64_t last_id_ = 0;
+  std::uint64_t zone_ = 0;
+  std::uint64_t zone_delay_us_ = 0;
 };
 
 }  // namespace redraft::sim::shards

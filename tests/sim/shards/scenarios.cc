@@ -21,6 +21,16 @@ void with_stubborn_leaders(Random&, ShardPlan& plan) {
   plan.leases = false;
 }
 
+void with_zones(Random& random, ShardPlan& plan) {
+  with_stubborn_leaders(random, plan);
+  plan.zone_delay_us = random.between(3'000, 10'000);
+}
+
+void with_zones_at_times(Random& random, ShardPlan& plan) {
+  plan.nodes_per_shard = 3;
+  if (random.chance(1, 2)) plan.zone_delay_us = random.between(500, 2'000);
+}
+
 void with_one_shard(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
   plan.shards = plan.first_shards = 1;
@@ -98,14 +108,16 @@ std::span<const Scenario> scenarios() {
        with_followers},
       {"sharded-broken-links", 2, play_broken_links, {}, with_followers},
       {"silent-proxy", 1, play_silent_proxy, {kSilentProxyKeepsSessions}, with_followers},
-      {"standalone-proxy", 1, play_standalone_proxy, {}, with_followers},
-      {"sharded-standalone-proxy", 2, play_standalone_proxy, {}, with_followers},
+      {"standalone-proxy", 1, play_standalone_proxy, {}, with_zones_at_times},
+      {"sharded-standalone-proxy", 2, play_standalone_proxy, {}, with_zones_at_times},
       {"deposed-leader", 1, play_deposed_leader, {kOldTermBelieved}, with_stubborn_leaders},
       {"restored-cluster", 1, play_restored_cluster, {kResentAfterRestore}, with_one_shard},
       {"orderly-stop", 1, play_orderly_stop, {kPopClosedWithoutOutcome}},
       {"sharded-orderly-stop", 2, play_orderly_stop},
       {"messages", 1, play_messages, {kMessageRepeated, kMessageSkipped}, with_messages},
       {"sharded-messages", 2, play_messages, {kMessageForwardedTwice, kMessageOvertaken}, with_messages},
+      {"distant-reads", 1, play_distant_reads, {kMarkConfirmedBeforeRead, kMarkConfirmedInOldTerm}, with_zones},
+      {"sharded-distant-reads", 2, play_distant_reads, {}, with_zones},
   };
   return all;
 }

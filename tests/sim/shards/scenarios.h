@@ -58,6 +58,9 @@ void play_orderly_stop(Stage& stage);
 void play_deposed_leader(Stage& stage);
 void play_restored_cluster(Stage& stage);
 
+// scenarios_zones.cc
+void play_distant_reads(Stage& stage);
+
 // scenarios_outage.cc
 void play_shard_down(Stage& stage);
 void play_stuck_definition(Stage& stage);
