@@ -21,6 +21,17 @@ def threads_of(pid):
     return used
 
 
+def is_running(pid: int) -> bool:
+    """Whether a thread runs or waits for a core. The CPU time of such a thread is up to a clock tick old."""
+    for task in Path(f"/proc/{pid}/task").iterdir():
+        try:
+            if (task / "stat").read_text().rpartition(")")[2].split()[0] == "R":
+                return True
+        except OSError:
+            continue
+    return False
+
+
 def switches_of(pid):
     """Returns the number of context switches of the process's threads."""
     count = 0
