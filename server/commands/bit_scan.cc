@@ -19,6 +19,7 @@ std::uint64_t word_at(const char* at) {
   const char* at = bytes.data();
   std::size_t left = bytes.size();
   for (; left >= 32; left -= 32, at += 32) {
+#pragma GCC unroll 4
     for (std::size_t i = 0; i < 4; ++i) sums[i] += static_cast<std::uint64_t>(std::popcount(word_at(at + 8 * i)));
   }
   for (; left > 0; --left, ++at) {

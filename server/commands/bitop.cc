@@ -1,7 +1,7 @@
 #include <algorithm>
-#include <functional>
 #include <string>
 
+#include "base/vectors.h"
 #include "server/commands/arguments.h"
 #include "server/commands/bitmaps.h"
 #include "server/commands/keyspace.h"
@@ -51,22 +51,31 @@ std::string_view source_count_error(Operation operation, std::size_t count) {
   return {};
 }
 
-// Bytes behind a string's end are zero.
-void read_padded(StringText& text, std::size_t offset, std::size_t count, std::string& to) {
-  to.clear();
-  while (to.size() < count && offset + to.size() < text.size()) {
-    to.append(text.piece(offset + to.size()).substr(0, count - to.size()));
-  }
-  to.resize(count, '\0');
-}
+// The steps that add a source to the result, for a vector or a byte. `twice` has the bits that two sources have set.
+constexpr auto kCopyStep = [](auto* result, auto* /*twice*/, auto* source) { result->value = source->value; };
+constexpr auto kNotStep = [](auto* result, auto* /*twice*/, auto* source) { result->value = ~source->value; };
+constexpr auto kAndStep = [](auto* result, auto* /*twice*/, auto* source) { result->value &= source->value; };
+constexpr auto kAndNotStep = [](auto* result, auto* /*twice*/, auto* source) { result->value &= ~source->value; };
+constexpr auto kOrStep = [](auto* result, auto* /*twice*/, auto* source) { result->value |= source->value; };
+constexpr auto kXorStep = [](auto* result, auto* /*twice*/, auto* source) { result->value ^= source->value; };
+constexpr auto kOneStep = [](auto* result, auto* twice, auto* source) {
+  const auto once = result->value;
+  const auto bits = source->value;
+  const decltype(once) again = twice->value | (once & bits);
+  result->value = (once | bits) & ~again;
+  twice->value = again;
+};
 
-// Replaces each byte of `result` by function(that byte, the byte of `operand`).
-template <class Function>
-void combine_bytes(std::string& result, const std::string& operand, Function function) {
-  char* const to = result.data();
-  const char* const from = operand.data();
-  const std::size_t size = result.size();
-  for (std::size_t i = 0; i < size; ++i) to[i] = static_cast<char>(function(to[i], from[i]));
+// Applies the step to the whole units of `source` from `at` on, and returns where they end.
+template <class Unit, class Step>
+std::size_t apply_step(Step step, char* result, char* twice, std::string_view source, std::size_t at) {
+  const std::size_t end = source.size() - (source.size() - at) % sizeof(Unit);
+#pragma GCC unroll 4
+  for (; at < end; at += sizeof(Unit)) {
+    step(reinterpret_cast<Unaligned<Unit>*>(result + at), reinterpret_cast<Unaligned<Unit>*>(twice + at),
+         reinterpret_cast<const Unaligned<Unit>*>(source.data() + at));
+  }
+  return at;
 }
 
 class Combination {
@@ -88,48 +97,51 @@ class Combination {
 
   // Bytes [offset, offset + count) of the result. Sources are looked up anew, since writing may move them.
   [[nodiscard]] const std::string& bytes(std::size_t offset, std::size_t count) {
-    read(0, offset, count, result_);
-    if (needs_others()) others_.assign(count, '\0');
-    for (std::size_t i = 1; i < sources_.size(); ++i) {
-      read(i, offset, count, operand_);
-      add_operand();
-    }
-    finish();
+    result_.resize(count);
+    twice_.resize(count);
+    if (operation_ == Operation::kOne) std::ranges::fill(twice_, '\0');
+    // DIFF1 and ANDOR apply the first source to the union of the others.
+    const std::size_t start = operation_ == Operation::kDiff1 || operation_ == Operation::kAndOr ? 1 : 0;
+    clear_from(operation_ == Operation::kNot ? add(start, offset, kNotStep) : add(start, offset, kCopyStep));
+    for (std::size_t i = start + 1; i < sources_.size(); ++i) add(i, offset);
+    if (start != 0) add(0, offset);
     return result_;
   }
 
  private:
-  void read(std::size_t source, std::size_t offset, std::size_t count, std::string& to) {
-    breaths_.count(count / 8, count);
+  void clear_from(std::size_t at) { std::fill_n(result_.data() + at, result_.size() - at, '\0'); }
+
+  void add(std::size_t source, std::size_t offset) {
+    if (operation_ == Operation::kAnd || (operation_ == Operation::kAndOr && source == 0)) {
+      clear_from(add(source, offset, kAndStep));
+    } else if (operation_ == Operation::kDiff || (operation_ == Operation::kDiff1 && source == 0)) {
+      add(source, offset, kAndNotStep);
+    } else if (operation_ == Operation::kXor) {
+      add(source, offset, kXorStep);
+    } else if (operation_ == Operation::kOne) {
+      add(source, offset, kOneStep);
+    } else {
+      add(source, offset, kOrStep);
+    }
+  }
+
+  // Returns the number of bytes that the source has there. The rest counts as zeros, which the caller must apply.
+  template <class Step>
+  std::size_t add(std::size_t source, std::size_t offset, Step step) {
+    breaths_.count(result_.size() / 8, result_.size());
     StringText text;
     std::ignore = text.find(context_, sources_[source]);
-    read_padded(text, offset, count, to);
-  }
-
-  [[nodiscard]] bool needs_others() const { return operation_ > Operation::kNot; }
-
-  void add_operand() {
-    if (operation_ == Operation::kAnd) return combine_bytes(result_, operand_, std::bit_and());
-    if (operation_ == Operation::kOr) return combine_bytes(result_, operand_, std::bit_or());
-    if (operation_ == Operation::kXor) return combine_bytes(result_, operand_, std::bit_xor());
-    if (operation_ == Operation::kOne) {
-      // A bit that is set a second time moves from the result to `others_`, which masks it at the end.
-      combine_bytes(result_, operand_, std::bit_xor());
-      combine_bytes(operand_, result_, [](char source, char odd) { return source & ~odd; });
+    std::size_t at = 0;
+    while (at < result_.size() && offset + at < text.size()) {
+      const std::string_view piece = text.piece(offset + at).substr(0, result_.size() - at);
+      run_vectorized([step, piece, result = &result_[at], twice = &twice_[at]] {
+        std::size_t done = apply_step<VectorBytes>(step, result, twice, piece, 0);
+        done = apply_step<std::uint64_t>(step, result, twice, piece, done);
+        apply_step<std::uint8_t>(step, result, twice, piece, done);
+      });
+      at += piece.size();
     }
-    combine_bytes(others_, operand_, std::bit_or());
-  }
-
-  void finish() {
-    if (operation_ == Operation::kNot) {
-      for (char& byte : result_) byte = static_cast<char>(~byte);
-    } else if (operation_ == Operation::kDiff || operation_ == Operation::kOne) {
-      combine_bytes(result_, others_, [](char first, char others) { return first & ~others; });
-    } else if (operation_ == Operation::kDiff1) {
-      combine_bytes(result_, others_, [](char first, char others) { return ~first & others; });
-    } else if (operation_ == Operation::kAndOr) {
-      combine_bytes(result_, others_, std::bit_and());
-    }
+    return at;
   }
 
   Context& context_;
@@ -137,8 +149,7 @@ class Combination {
   Operation operation_;
   std::span<const std::string_view> sources_;
   std::string result_;
-  std::string operand_;
-  std::string others_;  // the union of all sources but the first; for ONE, the bits that are set more than once
+  std::string twice_;
 };
 
 }  // namespace
@@ -162,9 +173,11 @@ void bitop(Context& context) {
   const TypeIfPresent before = type_if_present(context, {context.db, to});
   if (std::ranges::find(sources, to) == sources.end()) remove_key(context, to);
   // The first piece from the whole of what fits a key's own block, so that a short result is written at once.
-  constexpr std::size_t kPiece = store::Key::kInlineMax;
-  for (std::size_t at = 0; at < *size; at += kPiece) {
-    context.store.write_range(context.db, to, at, combination.bytes(at, std::min(kPiece, *size - at)));
+  // Whole pages are fastest, but the size of a script's journal depends on the number of writes.
+  const std::size_t piece =
+      context.store.journal() != nullptr ? store::Key::kInlineMax : 4 * store::LongString::kPageSize;
+  for (std::size_t at = 0; at < *size; at += piece) {
+    context.store.write_range(context.db, to, at, combination.bytes(at, std::min(piece, *size - at)));
   }
   clear_deadline(context, to);
   changed(context, to);

@@ -52,17 +52,15 @@ void LongString::write(std::size_t offset, std::string_view bytes) {
   const std::size_t from = std::min(offset, size_);
   for (std::size_t at = from; at < end;) {
     const std::size_t number = at / kPageSize;
-    const std::size_t inside = at % kPageSize;
     const std::size_t until = std::min(end, (number + 1) * kPageSize);
     before_change(number);
     Page& to = page(number);
-    if (to.bytes.size() < inside + (until - at)) {
-      const std::size_t grown = inside + (until - at);
-      add_bytes(static_cast<std::int64_t>(grown - to.bytes.size()));
-      to.bytes.resize(grown);
-    }
-    const std::size_t first = std::max(at, offset);
-    if (first < until) to.bytes.replace(first % kPageSize, until - first, bytes.substr(first - offset, until - first));
+    const std::size_t first = std::clamp(offset, at, until);
+    const std::size_t inside = first - number * kPageSize;
+    const std::size_t size_before = to.bytes.size();
+    if (size_before < inside) to.bytes.resize(inside);
+    if (first < until) to.bytes.replace(inside, until - first, bytes.substr(first - offset, until - first));
+    add_bytes(static_cast<std::int64_t>(to.bytes.size() - size_before));
     at = until;
     if (number % 256 == 255) shared_.breathe();
   }

@@ -13,6 +13,8 @@ namespace redraft::store {
 // 512 MiB copies one page for a snapshot.
 class LongString final : public Object {
  public:
+  static constexpr std::size_t kPageSize = 4080;  // with what a std::string adds, one block of 4 KiB
+
   explicit LongString(Shared& shared) : Object(shared) { shared_.memory += kBaseBytes; }
   ~LongString() override;
 
@@ -45,7 +47,6 @@ class LongString final : public Object {
   void remember_header() const override;
 
  private:
-  static constexpr std::size_t kPageSize = 4080;  // with what a std::string adds, one block of 4 KiB
   static constexpr std::int64_t kBaseBytes = 96;
   struct Page {
     Epoch epoch = 0;

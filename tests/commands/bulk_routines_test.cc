@@ -1,0 +1,105 @@
+// The routines that handle many bytes or elements at once, against models that handle one at a time.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/random.h"
+#include "server/commands/bit_scan.h"
+#include "server/commands/hyperloglog.h"
+#include "tests/commands/script_runner.h"
+
+namespace redraft::commands {
+namespace {
+
+std::string random_bytes(Random& random, std::size_t size) {
+  std::string bytes(size, '\0');
+  for (char& byte : bytes) byte = static_cast<char>(random.next());
+  return bytes;
+}
+
+std::string string_at(const store::Store& store, std::string_view name) {
+  const store::Key* const key = store.find(0, name);
+  std::string scratch;
+  return key == nullptr ? std::string() : std::string(key->string(scratch));
+}
+
+std::string combine_bit_by_bit(std::string_view operation, const std::vector<std::string>& sources) {
+  std::string result(std::ranges::max(sources, {}, &std::string::size).size(), '\0');
+  for (std::size_t at = 0; at < result.size(); ++at) {
+    unsigned all = 0xff;
+    unsigned odd = 0;
+    unsigned others = 0;
+    unsigned once = 0;
+    const auto byte = [at](const std::string& text) { return at < text.size() ? text[at] & 0xffU : 0; };
+    for (const std::string& source : sources) {
+      all &= byte(source);
+      odd ^= byte(source);
+      if (&source != &sources.front()) others |= byte(source);
+    }
+    for (unsigned bit = 1; operation == "ONE" && bit < 0x100; bit *= 2) {
+      if (std::ranges::count_if(sources, [&](const std::string& text) { return (byte(text) & bit) != 0; }) == 1) {
+        once |= bit;
+      }
+    }
+    const unsigned first = byte(sources.front());
+    const std::array<std::pair<std::string_view, unsigned>, 8> results = {{{"AND", all},
+                                                                           {"OR", first | others},
+                                                                           {"XOR", odd},
+                                                                           {"NOT", ~first},
+                                                                           {"DIFF", first & ~others},
+                                                                           {"DIFF1", ~first & others},
+                                                                           {"ANDOR", first & others},
+                                                                           {"ONE", once}}};
+    for (const auto& [name, value] : results) {
+      if (name == operation) result[at] = static_cast<char>(value);
+    }
+  }
+  return result;
+}
+
+TEST(Bitop, AgreesWithAModelAtTheBordersOfVectorsAndPages) {
+  Random random(1);
+  constexpr std::array<std::size_t, 6> kBorders = {2, 32, 4080, 4096, 16320, 32640};
+  for (const std::string operation : {"AND", "OR", "XOR", "NOT", "DIFF", "DIFF1", "ANDOR", "ONE"}) {
+    for (std::uint64_t round = 0; round < 12; ++round) {
+      store::Store store({.databases = 1, .hash_seed = 1});
+      std::vector<std::string> sources(operation == "NOT" ? 1 : 2 + random.below(3));
+      const std::string to = "k" + std::to_string(random.below(2 * sources.size()));  // often a source
+      std::string request = "BITOP ";
+      request.append(operation).append(" ").append(to);
+      for (std::size_t i = 0; i < sources.size(); ++i) {
+        sources[i] = random_bytes(random, kBorders[random.below(kBorders.size())] + random.below(5) - 2);
+        if (!sources[i].empty()) store.set_string(0, "k" + std::to_string(i), sources[i], 0);
+        request += " k" + std::to_string(i);
+      }
+      // A script writes in pieces of another size.
+      if (round % 2 == 1) request = "EVAL \"return redis.call(unpack(ARGV))\" 0 " + request;
+      const std::string expected = combine_bit_by_bit(operation, sources);
+      ASSERT_EQ(ScriptRunner(store).run(request + "\n"),
+                request + "\n    => :" + std::to_string(expected.size()) + "\n");
+      ASSERT_TRUE(string_at(store, to) == expected) << request;
+    }
+  }
+}
+
+TEST(BitScan, CountsTheOnesOfEachLength) {
+  Random random(2);
+  const std::string bytes = random_bytes(random, 300);
+  std::uint64_t ones = 0;
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    ASSERT_EQ(count_ones(std::string_view(bytes).substr(0, size)), ones);
+    ones += static_cast<std::uint64_t>(std::popcount(static_cast<unsigned char>(bytes[size])));
+  }
+}
+
+}  // namespace
+}  // namespace redraft::commands
