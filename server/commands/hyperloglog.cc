@@ -4,9 +4,11 @@
 #include <bit>
 #include <cmath>
 #include <cstring>
+#include <functional>
 #include <limits>
 
 #include "base/little_endian.h"
+#include "base/vectors.h"
 
 namespace redraft::commands {
 namespace {
@@ -86,6 +88,63 @@ std::uint8_t dense_register(std::string_view registers, std::size_t index) {
   return static_cast<std::uint8_t>((low >> shift | high << (8 - shift)) & 63);
 }
 
+// The bulk conversions keep eight registers in a word: in its low six bytes when packed, and otherwise one in each
+// byte.
+constexpr std::size_t kPackedWordBytes = 6;
+constexpr std::uint64_t kLowFour = 0x0000000000ffffff;
+constexpr std::uint64_t kLowPairs = 0x00000fff00000fff;
+constexpr std::uint64_t kLowSingles = 0x003f003f003f003f;
+
+// Reads eight bytes before the packed registers, which belong to the header, so that it reads none after them.
+void merge_dense(const char* packed, HyperLogLog::Registers& registers) {
+  run_vectorized([packed, to = reinterpret_cast<Unaligned<VectorBytes>*>(registers.data())] {
+    for (std::size_t i = 0; i < HyperLogLog::kRegisters / sizeof(VectorBytes); ++i) {
+      using Halves [[gnu::vector_size(32)]] = std::uint32_t;
+      const Halves halves = reinterpret_cast<const Unaligned<Halves>*>(packed + 4 * kPackedWordBytes * i - 8)->value;
+      auto words = __builtin_bit_cast(VectorWords, __builtin_shufflevector(halves, halves, 2, 3, 3, 4, 5, 6, 6, 7));
+      words >>= VectorWords{0, 16, 0, 16};
+      words = (words & kLowFour) | (words << 8 & kLowFour << 32);
+      words = (words & kLowPairs) | (words << 4 & kLowPairs << 16);
+      words = (words & kLowSingles) | (words << 2 & kLowSingles << 8);
+      const VectorBytes bytes = __builtin_bit_cast(VectorBytes, words);
+      to[i].value = to[i].value > bytes ? to[i].value : bytes;
+    }
+  });
+}
+
+// Also writes two bytes after the packed registers.
+void pack_dense(const HyperLogLog::Registers& registers, char* packed) {
+  run_vectorized([packed, from = reinterpret_cast<const Unaligned<VectorWords>*>(registers.data())] {
+    for (std::size_t i = 0; i < HyperLogLog::kRegisters / sizeof(VectorWords); ++i) {
+      VectorWords words = from[i].value;
+      words = (words & kLowSingles) | (words >> 2 & kLowSingles << 6);
+      words = (words & kLowPairs) | (words >> 4 & kLowPairs << 12);
+      words = (words & kLowFour) | (words >> 8 & kLowFour << 24);
+#pragma GCC unroll 4
+      for (std::size_t n = 0; n < 4; ++n)
+        store_little<std::uint64_t>(packed + (4 * i + n) * kPackedWordBytes, words[n]);
+    }
+  });
+}
+
+// Returns how many registers have each value. Each byte of a word has counters of its own, so that an increment need
+// not wait for the previous one.
+std::array<std::uint32_t, 64> histogram_of(const HyperLogLog::Registers& registers) {
+  std::array<std::array<std::uint32_t, 64>, 8> counters{};
+  std::array<std::uint32_t, 64> histogram{};
+  std::uint32_t zeros = 0;
+  for (std::size_t at = 0; at < registers.size(); at += 8) {
+    const auto word = load_little<std::uint64_t>(reinterpret_cast<const char*>(&registers[at]));
+    zeros += word == 0 ? 8 : 0;
+    if (word == 0) continue;
+#pragma GCC unroll 8
+    for (std::size_t n = 0; n < 8; ++n) ++counters[n][word >> 8 * n & 63];
+  }
+  histogram[0] = zeros;
+  for (const auto& part : counters) std::ranges::transform(histogram, part, histogram.begin(), std::plus());
+  return histogram;
+}
+
 double tau(double x) {
   if (x == 0.0 || x == 1.0) return 0.0;
   double y = 1.0;
@@ -116,8 +175,7 @@ double sigma(double x) {
 
 // Only exact operations of IEEE 754, square roots among them: every node computes the same.
 std::uint64_t estimate_count(const HyperLogLog::Registers& registers) {
-  std::array<std::uint32_t, 64> histogram{};
-  for (const std::uint8_t value : registers) ++histogram[value & 63];
+  const std::array<std::uint32_t, 64> histogram = histogram_of(registers);
   constexpr double kAlpha = 0.721347520444481703680;
   const auto m = static_cast<double>(HyperLogLog::kRegisters);
   double z = m * tau((m - histogram[kHashBits + 1]) / m);
@@ -161,6 +219,23 @@ HyperLogLog::Change HyperLogLog::add(std::string_view element, std::size_t spars
 HyperLogLog::Change HyperLogLog::raise(std::size_t index, std::uint8_t count, std::size_t sparse_bytes_max) {
   if (sparse()) return raise_sparse(index, count, sparse_bytes_max);
   return raise_dense(index, count) ? Change::kChanged : Change::kNone;
+}
+
+void HyperLogLog::raise_all(const Registers& registers, std::size_t sparse_bytes_max) {
+  const auto is_set = [](std::uint8_t value) { return value != 0; };
+  for (const auto* at = registers.cbegin(); sparse(); ++at) {
+    at = std::find_if(at, registers.cend(), is_set);
+    if (at == registers.cend()) return;
+    raise_sparse(static_cast<std::size_t>(at - registers.cbegin()), *at, sparse_bytes_max);
+  }
+  store_dense(registers);
+}
+
+void HyperLogLog::store_dense(const Registers& registers) {
+  bytes_[4] = 0;
+  bytes_.resize(kDenseSize + 2);
+  pack_dense(registers, bytes_.data() + kHeaderSize);
+  bytes_.resize(kDenseSize);
 }
 
 bool HyperLogLog::raise_dense(std::size_t index, std::uint8_t count) {
@@ -244,19 +319,13 @@ bool HyperLogLog::make_dense() {
   if (!sparse()) return true;
   Registers registers{};
   if (!merge_into(registers)) return false;
-  bytes_.resize(kHeaderSize);
-  bytes_[4] = 0;
-  bytes_.resize(kDenseSize, '\0');
-  for (std::size_t i = 0; i < kRegisters; ++i) {
-    if (registers[i] != 0) raise_dense(i, registers[i]);
-  }
+  store_dense(registers);
   return true;
 }
 
 bool HyperLogLog::merge_into(Registers& registers) const {
   if (!sparse()) {
-    const std::string_view dense = std::string_view(bytes_).substr(kHeaderSize);
-    for (std::size_t i = 0; i < kRegisters; ++i) registers[i] = std::max(registers[i], dense_register(dense, i));
+    merge_dense(bytes_.data() + kHeaderSize, registers);
     return true;
   }
   std::size_t index = 0;

@@ -37,6 +37,8 @@ class HyperLogLog {
   // A representation that would grow beyond `sparse_bytes_max` becomes dense (hll-sparse-max-bytes).
   Change add(std::string_view element, std::size_t sparse_bytes_max);
   Change raise(std::size_t index, std::uint8_t count, std::size_t sparse_bytes_max);
+  // Like `raise` for each register in turn. This value must have been merged into `registers`.
+  void raise_all(const Registers& registers, std::size_t sparse_bytes_max);
   // False when corrupt.
   [[nodiscard]] bool make_dense();
   void forget_count();
@@ -53,6 +55,7 @@ class HyperLogLog {
   Change promote(std::size_t index, std::uint8_t count);
   void merge_neighbours(std::size_t from);
   bool raise_dense(std::size_t index, std::uint8_t count);
+  void store_dense(const Registers& registers);
 
   std::string bytes_;
 };

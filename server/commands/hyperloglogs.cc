@@ -24,13 +24,21 @@ std::size_t sparse_bytes_max(const Context& context) {
 struct Found {
   bool usable = false;  // absent, or one
   bool present = false;
-  std::string bytes;
+  StringText text;
+
+  [[nodiscard]] HyperLogLog load() {
+    if (!present) return {};
+    std::string bytes;
+    bytes.reserve(text.size() + 2);  // for HyperLogLog::store_dense
+    while (bytes.size() < text.size()) bytes += text.piece(bytes.size());
+    return HyperLogLog(std::move(bytes));
+  }
 };
 
-// Its bytes, or an error answered.
+// Its text, or an error answered.
 Found find_hyperloglog(Context& context, std::string_view key) {
   Found found;
-  StringText text;
+  StringText& text = found.text;
   if (!text.find_or_answer(context, key)) return found;
   found.present = text.present();
   if (found.present) {
@@ -40,8 +48,7 @@ Found find_hyperloglog(Context& context, std::string_view key) {
       context.reply.error(kNotHyperLogLog);
       return found;
     }
-    found.bytes = text.view();
-    context.work += found.bytes.size() / 16;
+    context.work += text.size() / 16;
   }
   found.usable = true;
   return found;
@@ -73,10 +80,10 @@ void count_one(Context& context, std::string_view key) {
   Found found = find_hyperloglog(context, key);
   if (!found.usable) return;
   if (!found.present) return context.reply.integer(0);
-  if (const auto cached = HyperLogLog::cached_count(found.bytes)) {
+  if (const auto cached = HyperLogLog::cached_count(found.text.piece(0))) {
     return context.reply.integer(static_cast<std::int64_t>(*cached));
   }
-  HyperLogLog hll(std::move(found.bytes));
+  HyperLogLog hll = found.load();
   context.work += hll.bytes().size() / 2;
   const std::optional<std::uint64_t> count = hll.count();
   if (!count) return context.reply.error(kCorrupt);
@@ -97,7 +104,7 @@ bool merge_keys(Context& context, std::span<const std::string_view> keys, HyperL
     Found found = find_hyperloglog(context, key);
     if (!found.usable) return false;
     if (!found.present) continue;
-    const HyperLogLog hll(std::move(found.bytes));
+    const HyperLogLog hll = found.load();
     any_dense = any_dense || !hll.sparse();
     if (hll.merge_into(registers)) continue;
     context.reply.error(kCorrupt);
@@ -121,7 +128,7 @@ void pfadd(Context& context) {
   const std::string_view key = context.argument(1);
   Found found = find_hyperloglog(context, key);
   if (!found.usable) return;
-  HyperLogLog hll = found.present ? HyperLogLog(std::move(found.bytes)) : HyperLogLog();
+  HyperLogLog hll = found.load();
   bool updated = !found.present;
   Breaths breaths(context);
   for (const std::string_view element : context.arguments.subspan(2)) {
@@ -153,11 +160,9 @@ void pfmerge(Context& context) {
   if (!merge_keys(context, context.arguments.subspan(1), registers, any_dense)) return;
   Found found = find_hyperloglog(context, to);
   if (!found.usable) return;
-  HyperLogLog hll = found.present ? HyperLogLog(std::move(found.bytes)) : HyperLogLog();
+  HyperLogLog hll = found.load();
   if (any_dense && !hll.make_dense()) return context.reply.error(kCorrupt);
-  for (std::size_t i = 0; i < registers.size(); ++i) {
-    if (registers[i] != 0) hll.raise(i, registers[i], sparse_bytes_max(context));
-  }
+  hll.raise_all(registers, sparse_bytes_max(context));
   hll.forget_count();
   if (!claim_value(context, {context.db, to}, hll.bytes().size())) return;
   store_hyperloglog(context, to, hll.bytes());
@@ -192,7 +197,7 @@ void pfdebug(Context& context) {
   if (!key_exists(context, key)) return context.reply.error("ERR The specified key does not exist");
   Found found = find_hyperloglog(context, key);
   if (!found.usable) return;
-  HyperLogLog hll(std::move(found.bytes));
+  HyperLogLog hll = found.load();
   if (option_is(context, 1, "getreg")) return debug_dense(context, key, hll, true);
   if (option_is(context, 1, "todense")) return debug_dense(context, key, hll, false);
   if (option_is(context, 1, "encoding")) return context.reply.simple(hll.sparse() ? "sparse" : "dense");

@@ -101,5 +101,61 @@ TEST(BitScan, CountsTheOnesOfEachLength) {
   }
 }
 
+HyperLogLog::Registers random_registers(Random& random) {
+  HyperLogLog::Registers registers{};
+  const std::uint64_t highest = random.below(2) == 0 ? 32 : 63;  // the sparse form ends at 32
+  for (std::uint64_t left = std::uint64_t{1} << random.below(16); left > 0; --left) {
+    registers[random.below(50) == 0 ? registers.size() - 1 : random.below(registers.size())] =
+        static_cast<std::uint8_t>(1 + random.below(highest));
+  }
+  return registers;
+}
+
+void raise_one_by_one(HyperLogLog& hll, const HyperLogLog::Registers& registers, std::size_t sparse_bytes_max) {
+  for (std::size_t i = 0; i < registers.size(); ++i) {
+    if (registers[i] != 0) hll.raise(i, registers[i], sparse_bytes_max);
+  }
+}
+
+TEST(HyperLogLog, MergesAsIfItRaisedOneRegisterAtATime) {
+  Random random(3);
+  for (std::uint64_t round = 0; round < 60; ++round) {
+    const std::size_t sparse_bytes_max = random.below(3) == 0 ? 0 : 1000;
+    const HyperLogLog::Registers first = random_registers(random);
+    const HyperLogLog::Registers second = random_registers(random);
+    HyperLogLog::Registers expected{};
+    std::ranges::transform(first, second, expected.begin(), [](auto a, auto b) { return std::max(a, b); });
+    HyperLogLog model;
+    raise_one_by_one(model, first, sparse_bytes_max);
+    HyperLogLog merged = model;
+    HyperLogLog::Registers read = second;
+    ASSERT_TRUE(model.merge_into(read));
+    ASSERT_TRUE(read == expected) << round;
+
+    raise_one_by_one(model, expected, sparse_bytes_max);
+    merged.raise_all(expected, sparse_bytes_max);
+    ASSERT_TRUE(merged.bytes() == model.bytes()) << round;
+
+    ASSERT_TRUE(merged.make_dense());
+    ASSERT_EQ(merged.bytes().size(), HyperLogLog::kDenseSize);
+    for (std::size_t bit = 0; bit < 6 * expected.size(); ++bit) {
+      const int stored = merged.bytes()[HyperLogLog::kHeaderSize + bit / 8] >> bit % 8 & 1;
+      if (stored != (expected[bit / 6] >> bit % 6 & 1)) FAIL() << "round " << round << ", bit " << bit;
+    }
+  }
+}
+
+// Sorting moves the zeros into whole words, which the histogram counts at once.
+TEST(HyperLogLog, TheEstimateDoesNotDependOnTheOrderOfTheRegisters) {
+  Random random(4);
+  for (std::uint64_t round = 0; round < 20; ++round) {
+    HyperLogLog::Registers registers = random_registers(random);
+    for (std::uint8_t& value : registers) value %= 20;
+    const std::uint64_t estimate = estimate_count(registers);
+    std::ranges::sort(registers);
+    ASSERT_EQ(estimate_count(registers), estimate) << round;
+  }
+}
+
 }  // namespace
 }  // namespace redraft::commands
