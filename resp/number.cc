@@ -8,6 +8,7 @@
 #include <cstring>
 #include <limits>
 #include <system_error>
+#include <utility>
 
 #include "resp/extended.h"
 #include "resp/subnormal.h"
@@ -45,18 +46,41 @@ std::optional<Value> parse_float(std::string_view text, Read read) {
   return value;
 }
 
+// Reads digits with an optional minus sign and point, if they are so few that the digits and the power of ten are exact
+// doubles. Their quotient is then rounded correctly, as by strtod.
+bool read_short_decimal(std::string_view text, double& value) {
+  const bool negative = text.starts_with('-');
+  if (negative) text.remove_prefix(1);
+  if (text.empty() || text.size() > 15 || !is_digit(text.front())) return false;
+  std::int64_t digits = 0;
+  std::int64_t divisor = 0;  // 0 before the point
+  for (const char c : text) {
+    if (is_digit(c)) {
+      digits = digits * 10 + (c - '0');
+      divisor *= 10;
+    } else if (c != '.' || std::exchange(divisor, 1) != 0) {
+      return false;
+    }
+  }
+  value = static_cast<double>(digits) / static_cast<double>(divisor == 0 ? 1 : divisor);
+  if (negative) value = -value;
+  return true;
+}
+
 }  // namespace
 
-std::optional<std::int64_t> parse_int64(std::string_view text) {
-  if (text.empty()) return std::nullopt;
-  const bool negative = text.front() == '-';
+bool read_int64(std::string_view text, std::int64_t& value) {
+  const bool negative = text.starts_with('-');
   const std::string_view digits = negative ? text.substr(1) : text;
-  if (digits.empty() || !is_digit(digits.front())) return std::nullopt;
-  if (digits.front() == '0') return text == "0" ? std::optional<std::int64_t>(0) : std::nullopt;
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  // 19 digits cannot overflow the unsigned sum.
+  if (digits.empty() || digits.size() > 19 || (digits.front() == '0' && text.size() > 1)) return false;
+  std::uint64_t sum = 0;
+  for (const char c : digits) {
+    if (!is_digit(c)) return false;
+    sum = sum * 10 + static_cast<std::uint64_t>(c - '0');
+  }
+  value = static_cast<std::int64_t>(negative ? 0 - sum : sum);
+  return (value < 0) == negative;
 }
 
 std::optional<std::uint64_t> parse_uint64(std::string_view text) {
@@ -70,6 +94,7 @@ std::optional<std::uint64_t> parse_uint64(std::string_view text) {
 }
 
 std::optional<double> parse_double(std::string_view text) {
+  if (double value = 0; read_short_decimal(text, value)) return value;
   return parse_float<double>(text, read_double);
 }
 

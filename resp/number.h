@@ -17,7 +17,13 @@ namespace redraft::resp {
 // no libm, so the same on every node.
 
 // Decimal only: no space, plus sign, leading zero or "-0"; the whole text; 64 bits. (Redis's strict integer reading.)
-[[nodiscard]] std::optional<std::int64_t> parse_int64(std::string_view text);
+[[nodiscard]] bool read_int64(std::string_view text, std::int64_t& value);
+// The same. It is inline, because g++ returns an optional through memory, which takes longer than a short number.
+[[nodiscard]] inline std::optional<std::int64_t> parse_int64(std::string_view text) {
+  std::int64_t value = 0;
+  if (!read_int64(text, value)) return std::nullopt;
+  return value;
+}
 // As above for [0, 2^64); also takes what strtoull takes beyond the signed range (a plus sign, leading zeros).
 [[nodiscard]] std::optional<std::uint64_t> parse_uint64(std::string_view text);
 // Decimal or hexadecimal floats, "inf", "infinity", optional sign; no space around; neither NaN nor out of range.

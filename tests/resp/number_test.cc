@@ -5,9 +5,11 @@
 
 #include <array>
 #include <bit>
+#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <limits>
 #include <optional>
 #include <random>
@@ -59,6 +61,27 @@ TEST(Number, IntegersAreReadStrictly) {
   EXPECT_EQ(parse_uint64(""), std::nullopt);
   EXPECT_EQ(parse_uint64("007"), 7u);
   EXPECT_EQ(parse_uint64("5x"), std::nullopt);
+}
+
+TEST(Number, GeneratedTextsAreReadAsByTheStandardLibrary) {
+  std::mt19937_64 random(1);
+  for (int i = 0; i < 100000; ++i) {
+    std::string text = random() % 2 == 0 ? "-" : "";
+    text += random() % 8 == 0 ? std::to_string((std::uint64_t{1} << 63) + random() % 5 - 2)
+                              : std::to_string(random() >> random() % 64);
+    while (random() % 2 == 0) text.insert(random() % (text.size() + 1), 1, "...00-9:/"[random() % 9]);
+
+    std::int64_t integer = 0;
+    std::from_chars(text.data(), text.data() + text.size(), integer);
+    ASSERT_EQ(parse_int64(text), std::to_string(integer) == text ? std::optional(integer) : std::nullopt) << text;
+
+    char* end = nullptr;
+    const double expected = std::strtod(text.c_str(), &end);
+    const std::optional<double> parsed = parse_double(text);
+    ASSERT_EQ(parsed.has_value(), *end == '\0') << text;
+    if (!parsed) continue;
+    ASSERT_EQ(std::bit_cast<std::uint64_t>(*parsed), std::bit_cast<std::uint64_t>(expected)) << text;
+  }
 }
 
 TEST(Number, IntegersAreWritten) {
