@@ -24,7 +24,12 @@ Array::Cursor::Cursor(const Array& array, std::uint64_t from, std::uint64_t to)
   boundary_ = descending_ ? chunk_->second.count_up_to(from) : chunk_->second.count_below(from);
 }
 
-bool Array::Cursor::next() {
+std::size_t Array::Cursor::skip_up_to(std::uint64_t limit) {
+  boundary_ = chunk_->second.count_up_to(limit);
+  return boundary_ - 1 - std::exchange(at_, boundary_ - 1);
+}
+
+bool Array::Cursor::next_slowly() {
   if (chunk_ == chunks_.end()) return false;
   if (descending_) {
     if (boundary_ == 0) {
@@ -38,6 +43,7 @@ bool Array::Cursor::next() {
     if (++chunk_ == chunks_.end()) return false;
     boundary_ = 0;
   }
+  ascending_end_ = chunk_->second.last() <= to_ ? chunk_->second.count() : 0;
   at_ = boundary_++;
   return index() <= to_;
 }

@@ -28,15 +28,25 @@ class Array final : public Object {
    public:
     explicit Cursor(const Array& array, std::uint64_t from = 0, std::uint64_t to = kIndexMax);
     // Moves to the next element, at first to the first one. Returns false at the end.
-    [[nodiscard]] bool next();
+    [[nodiscard]] bool next() {
+      if (descending_ || boundary_ >= ascending_end_) return next_slowly();
+      at_ = boundary_++;
+      return true;
+    }
+    // Moves up to the last element of the present chunk whose index is at most `limit`, which lies in the range and is
+    // not below the present index. Returns how many elements that were.
+    std::size_t skip_up_to(std::uint64_t limit);
     [[nodiscard]] std::uint64_t index() const { return chunk_->second.index(at_); }
     [[nodiscard]] std::string_view value() const { return chunk_->second.value(at_); }
 
    private:
+    [[nodiscard]] bool next_slowly();
+
     const Chunks& chunks_;
     Chunks::const_iterator chunk_;
     std::size_t at_ = 0;
     std::size_t boundary_ = 0;  // the next element is at this position of the chunk, or before it when descending
+    std::size_t ascending_end_ = 0;  // the positions of the chunk before this one are known to be in the range
     std::uint64_t to_;
     bool descending_;
   };

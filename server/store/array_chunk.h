@@ -28,7 +28,7 @@ class ArrayChunk {
   [[nodiscard]] std::uint64_t first() const { return indexes_.front(); }
   [[nodiscard]] std::uint64_t last() const { return indexes_.back(); }
   [[nodiscard]] std::string_view value(std::size_t at) const {
-    return std::string_view(values_).substr(start(at), start(at + 1) - start(at));
+    return {values_.data() + starts_[at], start(at + 1) - starts_[at]};
   }
   // The number of elements with an index below `limit`, and with an index of at most `limit`.
   [[nodiscard]] std::size_t count_below(std::uint64_t limit) const;

@@ -157,5 +157,42 @@ TEST(HyperLogLog, TheEstimateDoesNotDependOnTheOrderOfTheRegisters) {
   }
 }
 
+TEST(Arrays, InfoAndAggregatesAgreeWithAMap) {
+  Random random(5);
+  for (std::uint64_t round = 0; round < 12; ++round) {
+    store::Store store({.databases = 1, .hash_seed = 1});
+    ScriptRunner runner(store);
+    const std::uint64_t span = std::uint64_t{1} << (10 + random.below(11));
+    const std::uint64_t base = random.below(2) == 0 ? 0 : ~std::uint64_t{0} - span;
+    std::map<std::uint64_t, std::int64_t> model;
+    std::string request = "ARMSET a";
+    for (int i = 0; i < 1500; ++i) {
+      const std::uint64_t index = base + random.below(span);
+      model[index] = static_cast<std::int64_t>(random.below(2000)) - 1000;
+      request += " " + std::to_string(index) + " " + std::to_string(model[index]);
+    }
+    const auto reply = [&](const std::string& line) { return runner.run(line + "\n").substr(line.size() + 8); };
+    ASSERT_EQ(reply(request), ":" + std::to_string(model.size()) + "\n");
+
+    std::map<std::uint64_t, int> slices;
+    for (const auto& [index, value] : model) ++slices[index / 4096];
+    const auto dense = std::ranges::count_if(slices, [](const auto& slice) { return slice.second > 10; });
+    EXPECT_NE(reply("ARINFO a FULL")
+                  .find("dense-slices :" + std::to_string(dense) +
+                        " $13 sparse-slices :" + std::to_string(std::ssize(slices) - dense) + " "),
+              std::string::npos);
+
+    const std::uint64_t from = base + random.below(span / 2);
+    const std::uint64_t to = from + random.below(span / 2);
+    std::int64_t used = 0;
+    std::int64_t bits = 0;
+    for (auto at = model.lower_bound(from); at != model.upper_bound(to); ++at, ++used) bits ^= at->second;
+    const std::string range = "AROP a " + std::to_string(from) + " " + std::to_string(to);
+    EXPECT_EQ(reply(range + " USED"), ":" + std::to_string(used) + "\n");
+    if (used == 0) continue;
+    EXPECT_EQ(reply(range + " XOR"), ":" + std::to_string(bits) + "\n");
+  }
+}
+
 }  // namespace
 }  // namespace redraft::commands

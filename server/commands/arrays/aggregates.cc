@@ -20,9 +20,9 @@ enum class ArrayOperation : std::uint8_t { kSum, kMin, kMax, kAnd, kOr, kXor, kM
 constexpr auto kArrayOperationNames =
     std::to_array<std::string_view>({"sum", "min", "max", "and", "or", "xor", "match", "used"});
 
-// An element that Redis stores as a double counts with that precision, and any other with the extended precision.
+// Reads an element that is no integer. One that Redis stores as a double counts with that precision, and any other
+// with the extended precision.
 std::optional<long double> array_element_number(std::string_view text) {
-  if (const std::optional<std::int64_t> integer = resp::parse_int64(text)) return static_cast<long double>(*integer);
   if (const std::optional<double> stored = as_array_double(text)) return static_cast<long double>(*stored);
   return resp::parse_long_double(text);
 }
@@ -35,8 +35,10 @@ class ArrayAggregate {
   void add(std::string_view element) {
     if (counts()) {
       if (operation_ == ArrayOperation::kUsed || element == wanted_) ++count_;
+    } else if (const std::optional<std::int64_t> integer = resp::parse_int64(element)) {
+      is_bitwise() ? add_bits(*integer) : add_number(static_cast<long double>(*integer));
     } else if (const std::optional<long double> number = array_element_number(element)) {
-      is_bitwise() ? add_bits(*number) : add_number(*number);
+      is_bitwise() ? add_whole_part(*number) : add_number(*number);
     }
   }
 
@@ -66,9 +68,12 @@ class ArrayAggregate {
   }
 
   // Drops the fraction, and skips a number outside the range of 64-bit integers.
-  void add_bits(long double number) {
+  void add_whole_part(long double number) {
     if (number < static_cast<long double>(kInt64Min) || number > static_cast<long double>(kInt64Max)) return;
-    const auto bits = static_cast<std::int64_t>(number);
+    add_bits(static_cast<std::int64_t>(number));
+  }
+
+  void add_bits(std::int64_t bits) {
     if (count_++ == 0) {
       bits_ = bits;
     } else if (operation_ == ArrayOperation::kAnd) {
@@ -87,7 +92,7 @@ class ArrayAggregate {
 
 }  // namespace
 
-void arop(Context& context) {
+[[gnu::flatten]] void arop(Context& context) {
   const std::optional<ArrayRange> range = array_range_arguments(context, 2);
   if (!range) return;
   const auto* const name =

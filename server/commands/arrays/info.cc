@@ -52,12 +52,14 @@ SliceDensity measure_slices(Context& context, const store::Array& array) {
   store::Array::Cursor at(array);
   for (bool more = at.next(); more;) {
     const std::uint64_t first = at.index();
+    const std::uint64_t slice_last = first + std::min(array.slice_size() - 1 - first % array.slice_size(), ~first);
     std::uint64_t last = first;
     std::uint64_t count = 0;
-    for (; more && at.index() / array.slice_size() == first / array.slice_size(); more = at.next()) {
+    for (; more && at.index() <= slice_last; more = at.next()) {
+      const std::uint64_t passed = 1 + at.skip_up_to(slice_last);
       last = at.index();
-      ++count;
-      breaths.count(kScanWork);
+      count += passed;
+      breaths.count(passed * kScanWork);
     }
     if (count <= sparse_max) {
       ++density.sparse;
