@@ -90,7 +90,7 @@ bool is_locked_out(const Context& context, const store::Waiter& waiter) {
 
 // False when nobody can be served: so a push that is taken at once does not look at everybody who waits behind.
 bool may_serve(Context& context, std::uint32_t db, std::string_view key) {
-  if (context.store.waiters().any_on_every_change()) return true;
+  if (context.store.waiters().any_on_every_change(db, key)) return true;
   const store::Key* found = context.store.find(db, key);
   return found != nullptr && (found->type() == store::Type::kList || found->type() == store::Type::kSortedSet);
 }

@@ -9,11 +9,11 @@ void Waiters::add(Waiter waiter) {
   ensure(!by_id_.contains(waiter.id), "a connection's command waits once");
   const std::uint64_t position = ++last_position_;
   by_id_[waiter.id] = position;
-  if (waiter.on_every_change) ++on_every_change_;
   Steps steps(breather_);
   for (const std::string& key : waiter.keys) {
     steps.step();
-    by_key_[{waiter.db, key}].insert(position);
+    const bool is_new = by_key_[{waiter.db, key}].insert(position).second;
+    if (is_new && waiter.on_every_change) ++on_every_change_[{waiter.db, key}];
   }
   memory_ += memory_of(waiter.arguments);
   waiting_.emplace(position, std::move(waiter));
@@ -27,11 +27,10 @@ bool Waiters::remove(const WaiterId& id) {
   for (const std::string& key : waiter->second.keys) {
     steps.step();
     const auto place = by_key_.find(Place{waiter->second.db, key});
-    if (place == by_key_.end()) continue;  // the key was named twice
-    place->second.erase(found->second);
+    if (place == by_key_.end() || place->second.erase(found->second) == 0) continue;  // the key was named twice
+    if (waiter->second.on_every_change && --on_every_change_[place->first] == 0) on_every_change_.erase(place->first);
     if (place->second.empty()) by_key_.erase(place);
   }
-  if (waiter->second.on_every_change) --on_every_change_;
   memory_ -= memory_of(waiter->second.arguments);
   waiting_.erase(waiter);
   by_id_.erase(found);
@@ -44,7 +43,8 @@ void Waiters::clear() {
   by_key_.clear();
   ready_.clear();
   marked_.clear();
-  on_every_change_ = memory_ = 0;
+  on_every_change_.clear();
+  memory_ = 0;
 }
 
 void Waiters::mark_ready(std::uint32_t db, std::string_view key) {
@@ -76,6 +76,10 @@ const Waiter* Waiters::find(const WaiterId& id) const {
 
 bool Waiters::waits_for(std::uint32_t db, std::string_view key) const {
   return !by_key_.empty() && by_key_.contains(Place{db, std::string(key)});
+}
+
+bool Waiters::any_on_every_change(std::uint32_t db, std::string_view key) const {
+  return !on_every_change_.empty() && on_every_change_.contains(Place{db, std::string(key)});
 }
 
 const Waiter* Waiters::next(std::uint32_t db, std::string_view key, std::uint64_t& position) const {

@@ -54,7 +54,9 @@ class Waiters {
   // Of those that wait for the key the one after `after` in their order (0: the longest waiting); nullptr at the end.
   // `position` becomes its place, for the next call.
   [[nodiscard]] const Waiter* next(std::uint32_t db, std::string_view key, std::uint64_t& position) const;
-  [[nodiscard]] bool any_on_every_change() const { return on_every_change_ > 0; }
+  // Whether a waiter with `on_every_change` waits for the key, and the number of such keys.
+  [[nodiscard]] bool any_on_every_change(std::uint32_t db, std::string_view key) const;
+  [[nodiscard]] std::size_t keys_on_every_change() const { return on_every_change_.size(); }
   [[nodiscard]] std::size_t size() const { return waiting_.size(); }
   [[nodiscard]] std::size_t key_count() const { return by_key_.size(); }
   [[nodiscard]] std::size_t memory() const { return memory_; }
@@ -92,7 +94,7 @@ class Waiters {
   std::deque<Place> ready_;
   std::set<Place, std::less<>> marked_;  // what `ready_` holds
   std::uint64_t last_position_ = 0;
-  std::size_t on_every_change_ = 0;  // of those who wait
+  std::map<Place, std::size_t, std::less<>> on_every_change_;  // the number of such waiters, for keys that have any
   std::size_t memory_ = 0;
   Breather* breather_ = nullptr;
 };

@@ -194,5 +194,21 @@ TEST(Arrays, InfoAndAggregatesAgreeWithAMap) {
   }
 }
 
+// A loop yields once in 256 steps, so the breaths count the waiters that a push looks at.
+TEST(Waiters, APushDoesNotVisitTheQueueBecauseOfAGroupReaderOnAnotherKey) {
+  store::Store store({.databases = 1, .hash_seed = 1});
+  ScriptRunner runner(store);
+  std::string waits = "XGROUP CREATE s g $ MKSTREAM\nreader> XREADGROUP GROUP g c BLOCK 0 STREAMS s s > >\n";
+  for (int i = 0; i < 1000; ++i) waits += "c" + std::to_string(i) + "> BRPOP q 0\n";
+  std::ignore = runner.run(waits);
+  ASSERT_EQ(store.waiters().size(), 1001U);
+  const std::uint64_t before = runner.breaths();
+  EXPECT_EQ(runner.run("LPUSH q x\n"), "LPUSH q x\n    => :1\n    c0 => *2 $1 q $1 x\n");
+  EXPECT_EQ(runner.breaths(), before);
+  EXPECT_EQ(store.waiters().keys_on_every_change(), 1U);
+  EXPECT_NE(runner.run("DEL s\n").find("reader => -NOGROUP"), std::string::npos);
+  EXPECT_EQ(store.waiters().keys_on_every_change(), 0U);
+}
+
 }  // namespace
 }  // namespace redraft::commands

@@ -414,14 +414,15 @@ void check_expiry_index(const Deadlines& index, const std::vector<const Key*>& k
 
 void check_waiters(const Waiters& waiters) {
   require(waiters.by_id_.size() == waiters.size(), "every blocked client is indexed by its ID");
-  std::size_t on_every_change = 0;
+  decltype(waiters.on_every_change_) on_every_change;
   for (const auto& [position, waiter] : waiters.waiting_) {
     require(waiters.find(waiter.id) == &waiter, "a blocked client is found by its ID");
     for (const std::string& key : waiter.keys) {
       const auto found = waiters.by_key_.find(Waiters::Place(waiter.db, key));
       require(found != waiters.by_key_.end() && found->second.contains(position), "a blocked client is found by key");
     }
-    on_every_change += waiter.on_every_change ? 1 : 0;
+    if (!waiter.on_every_change) continue;
+    for (const std::string& key : std::set(waiter.keys.begin(), waiter.keys.end())) ++on_every_change[{waiter.db, key}];
   }
   require(on_every_change == waiters.on_every_change_, "the blocked stream readers are counted");
   for (const auto& [key, positions] : waiters.by_key_) {

@@ -1,7 +1,6 @@
 #include "server/replica/node/node_views.h"
 
 #include <algorithm>
-#include <set>
 
 #include "server/commands/replicated.h"
 #include "server/replica/node/node.h"
@@ -47,16 +46,6 @@ local::Shard shown_shard(const ShardDescription& description, ShardHealth health
     shard.add(std::move(node));
   }
   return shard;
-}
-
-std::size_t count_keys_awaited_by_groups(const store::Waiters& waiters) {
-  if (!waiters.any_on_every_change()) return 0;
-  std::set<std::pair<std::uint32_t, std::string_view>> keys;
-  waiters.for_each([&keys](const store::Waiter& waiter) {
-    if (!waiter.on_every_change) return;
-    for (const std::string& key : waiter.keys) keys.emplace(waiter.db, key);
-  });
-  return keys.size();
 }
 
 }  // namespace
@@ -279,7 +268,7 @@ void NodeViews::view_data(local::NodeView& view) const {
   view.used_memory = view.dataset_memory + view.clients.memory + view.log_memory + view.search.index_memory +
                      view.search.cursor_memory + view.message_memory;
   view.waiting_keys = node_.group().state().store()->waiters().key_count() + node_.clients().read_waits().key_count();
-  view.keys_awaited_by_groups = count_keys_awaited_by_groups(node_.group().state().store()->waiters());
+  view.keys_awaited_by_groups = node_.group().state().store()->waiters().keys_on_every_change();
   const store::Scripts& scripts = node_.group().state().store()->scripts();
   view.scripts = scripts.script_count();
   view.script_bytes = scripts.script_bytes();
