@@ -492,6 +492,11 @@ void Server::log(replica::LogLevel level, const std::string& line) {
 
 replica::local::ProcessView Server::process() const {
   replica::local::ProcessView view = read_process_view();
+  update_process(view);
+  return view;
+}
+
+void Server::update_process(replica::local::ProcessView& view) const {
   view.kept_sockets = calls_.kept();
   disk_use_.show(view);
   certificates_.show(view);
@@ -499,7 +504,6 @@ replica::local::ProcessView Server::process() const {
     view.public_http_port = static_cast<std::uint16_t>(std::stoul(*settings_.find("http-port")));
   }
   if (proxy_) view.proxy_error = proxy_->error();
-  return view;
 }
 
 Status Server::write_config_file(const std::string& path, const std::string& text) {

@@ -126,6 +126,7 @@ class Server final : public replica::Host, private ClientSink {
   void random_bytes(std::span<char> into) override;
   void log(replica::LogLevel level, const std::string& line) override;
   replica::local::ProcessView process() const override;
+  void update_process(replica::local::ProcessView& view) const override;
   std::string allocator_report() const override { return net::allocator_report(); }
   Status write_config_file(const std::string& path, const std::string& text) override;
   std::optional<std::string> read_config_file(const std::string& path) override;

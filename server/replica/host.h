@@ -153,8 +153,10 @@ class Host {
   virtual void random_bytes(std::span<char> into) = 0;
   // One line for the operator.
   virtual void log(LogLevel level, const std::string& line) = 0;
-  // What the operating system says of the process; the host reads it at most once a second.
+  // What the operating system says of the process. Measuring its memory takes many system calls.
   [[nodiscard]] virtual local::ProcessView process() const = 0;
+  // Renews the other figures of an earlier result of `process`, which is cheap.
+  virtual void update_process(local::ProcessView& /*view*/) const {}
   // The text of MEMORY MALLOC-STATS; empty if the allocator has none.
   [[nodiscard]] virtual std::string allocator_report() const { return {}; }
   // CONFIG REWRITE's file: written to a temporary name, synced, renamed. Errors are whole error lines for the client.

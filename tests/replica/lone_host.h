@@ -125,7 +125,11 @@ class LoneHost final : public Host {
   std::uint64_t measure_ns() const override { return monotonic_us() * 1000; }
   void random_bytes(std::span<char> into) override { std::ranges::fill(into, 'r'); }
   void log(LogLevel, const std::string&) override {}
-  local::ProcessView process() const override { return {}; }
+  mutable std::uint64_t process_samples = 0;
+  local::ProcessView process() const override {
+    ++process_samples;
+    return {};
+  }
   Status write_config_file(const std::string&, const std::string&) override { return Done{}; }
   std::optional<std::string> read_config_file(const std::string&) override { return std::nullopt; }
   void setting_changed(std::string_view) override {}

@@ -1,6 +1,6 @@
 #include <algorithm>
 #include <array>
-#include <cstdio>
+#include <charconv>
 #include <cstring>
 
 #include "base/format_utc.h"
@@ -19,8 +19,7 @@ namespace redraft::replica::local {
 
 std::string fixed(double value, int decimals) {
   std::array<char, 64> buffer{};
-  const int size = std::snprintf(buffer.data(), buffer.size(), "%.*f", decimals, value);
-  return {buffer.data(), static_cast<std::size_t>(size)};
+  return {buffer.data(), std::to_chars(buffer.begin(), buffer.end(), value, std::chars_format::fixed, decimals).ptr};
 }
 
 std::string human(std::uint64_t bytes) {

@@ -117,8 +117,15 @@ local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
 }
 
 void NodeViews::add_usage(local::NodeView& view) {
-  node_.group().machine_memory().sample();  // so that the limits follow the figures that INFO shows
+  // A sample reads several files, so requests in quick succession share one. The limits follow what INFO shows.
+  constexpr std::uint64_t kSampleFresh_us = 10'000;
+  if (node_.now().monotonic_us >= next_sample_us_) {
+    next_sample_us_ = node_.now().monotonic_us + kSampleFresh_us;
+    node_.group().machine_memory().sample();
+    if (node_.group().state().store() != nullptr) index_memory_max_ = node_.clients().searches().indexes().memory_max();
+  }
   view.process = node_.group().machine_memory().process();
+  node_.host().update_process(view.process);
   view.clients = count_clients();
   if (node_.group().state().store() != nullptr) view_data(view);
   if (node_.group().raft() != nullptr) view_conditions(view);
@@ -257,8 +264,7 @@ void NodeViews::view_data(local::NodeView& view) const {
                  searches.cursors().count(), searches.cursors().memory(),           searches.scans().rebuilding()};
   view.search.suspended_indexes = searches.indexes().suspended_count();
   view.search.abandoned_indexes = searches.indexes().abandoned_count();
-  if (const std::uint64_t bytes = searches.indexes().memory_max(); bytes != UINT64_MAX)
-    view.search.available_memory = bytes;
+  if (index_memory_max_ != UINT64_MAX) view.search.available_memory = index_memory_max_;
   const GraphBuilder::Totals graphs = searches.scans().graphs().totals();
   view.search.graph_vectors = graphs.vectors;
   view.search.graph_backlog = graphs.backlog;

@@ -31,6 +31,8 @@ class NodeViews {
   Node& node_;
   local::ClientCounts counted_;
   std::uint64_t counted_us_ = 0;
+  std::uint64_t next_sample_us_ = 0;
+  std::uint64_t index_memory_max_ = UINT64_MAX;  // at the last sample
 };
 
 }  // namespace redraft::replica

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <string>
+#include <unordered_map>
 #include <utility>
 
 namespace redraft::replica {
@@ -549,18 +551,20 @@ std::string no_effect_note(std::string_view name) {
 }
 
 const Directive* find_directive(std::string_view name) {
-  const auto same = [name](std::string_view other) {
-    if (name.size() != other.size()) return false;
-    for (std::size_t i = 0; i < name.size(); ++i) {
-      const char c = name[i] >= 'A' && name[i] <= 'Z' ? static_cast<char>(name[i] + 32) : name[i];
-      if (c != other[i]) return false;
+  if (name.size() > 100) return nullptr;  // longer than any directive
+  // INFO looks up several directives for each request.
+  static const auto& by_name = *[] {
+    auto* all = new std::unordered_map<std::string_view, const Directive*>();  // threads may use it during exit
+    for (const Directive& directive : kDirectives) {
+      all->emplace(directive.name, &directive);
+      if (!directive.alias.empty()) all->emplace(directive.alias, &directive);
     }
-    return true;
-  };
-  for (const Directive& directive : kDirectives) {
-    if (same(directive.name) || (!directive.alias.empty() && same(directive.alias))) return &directive;
-  }
-  return nullptr;
+    return all;
+  }();
+  std::string lower(name);
+  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
+  const auto found = by_name.find(lower);
+  return found == by_name.end() ? nullptr : found->second;
 }
 
 }  // namespace redraft::replica
