@@ -160,10 +160,12 @@ bool Stream::erase(StreamId id) {
 }
 
 bool Stream::contains(StreamId id) const {
-  return Cursor(*this, id, id).next();
+  const auto above = nodes_.upper_bound(id);
+  return above != nodes_.begin() && std::prev(above)->second.contains(id);
 }
 
 StreamId Stream::last_entry() const {
+  if (!nodes_.empty() && !nodes_.rbegin()->second.has_deletions()) return nodes_.rbegin()->second.last();
   Cursor cursor(*this, {}, kStreamIdMax, Cursor::Direction::kBackward);
   return cursor.next() ? cursor.id() : StreamId{};
 }
@@ -262,7 +264,7 @@ Stream::Cursor::Cursor(const Stream& stream, StreamId first, StreamId last, Dire
 
 void Stream::Cursor::enter() {
   entered_ = true;
-  node_->second.places(places_);
+  node_->second.places(places_, last_);
   names_.clear();
   node_->second.shared_names(names_);
   const auto at = direction_ == Direction::kForward

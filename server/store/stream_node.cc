@@ -85,20 +85,36 @@ void StreamNode::append(StreamId id, Fields fields) {
   ++count_;
 }
 
-void StreamNode::places(std::vector<Place>& places) const {
+[[gnu::flatten]] StreamNode::Place StreamNode::place_at(std::size_t offset) const {
+  std::string_view rest = std::string_view(bytes_).substr(offset);
+  std::string_view entry = next_bytes(rest);
+  const std::size_t end = bytes_.size() - rest.size();
+  const std::uint64_t ms = next_number(entry);
+  const std::uint64_t seq = next_number(entry);
+  return {.id = {first_.ms + ms, ms == 0 ? first_.seq + seq : seq},
+          .begin = static_cast<std::uint32_t>(end - entry.size()),
+          .end = static_cast<std::uint32_t>(end),
+          .whole = static_cast<std::uint32_t>(offset)};
+}
+
+[[gnu::flatten]] void StreamNode::places(std::vector<Place>& places, StreamId last) const {
   places.clear();
-  std::string_view rest = std::string_view(bytes_).substr(names_end_);
-  while (!rest.empty()) {
-    Place place;
-    place.whole = static_cast<std::uint32_t>(bytes_.size() - rest.size());
-    std::string_view entry = next_bytes(rest);
-    place.end = static_cast<std::uint32_t>(bytes_.size() - rest.size());
-    const std::uint64_t ms = next_number(entry);
-    const std::uint64_t seq = next_number(entry);
-    place.id = {first_.ms + ms, ms == 0 ? first_.seq + seq : seq};
-    place.begin = static_cast<std::uint32_t>(place.end - entry.size());
+  places.reserve(count_);
+  for (std::size_t offset = names_end_; offset < bytes_.size();) {
+    const Place place = place_at(offset);
     places.push_back(place);
+    if (place.id > last) return;
+    offset = place.end;
   }
+}
+
+[[gnu::flatten]] bool StreamNode::contains(StreamId id) const {
+  for (std::size_t offset = names_end_; offset < bytes_.size();) {
+    const Place place = place_at(offset);
+    if (place.id >= id) return place.id == id;
+    offset = place.end;
+  }
+  return false;
 }
 
 void StreamNode::shared_names(std::vector<std::string_view>& names) const {

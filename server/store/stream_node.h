@@ -48,6 +48,7 @@ class StreamNode {
   [[nodiscard]] StreamId first() const { return first_; }  // ever, by which the stream finds it
   [[nodiscard]] StreamId last() const { return last_; }    // ever: it may be deleted
   [[nodiscard]] std::size_t count() const { return count_; }
+  [[nodiscard]] bool has_deletions() const { return deleted_ != 0 || count_ == 0; }
   [[nodiscard]] static constexpr std::size_t overhead() { return sizeof(StreamNode) + kIndexBytes; }
   [[nodiscard]] std::size_t memory() const { return overhead() + bytes_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_.size(); }
@@ -59,7 +60,9 @@ class StreamNode {
     std::uint32_t end = 0;
     std::uint32_t whole = 0;  // begin with size and id
   };
-  void places(std::vector<Place>& places) const;
+  // Stops after the first entry whose id is above `last`.
+  void places(std::vector<Place>& places, StreamId last = kStreamIdMax) const;
+  [[nodiscard]] bool contains(StreamId id) const;
   // Deletes the entries at these places, which are in order.
   void erase_places(std::span<const Place> doomed);
   // Appends the names that entries share.
@@ -77,6 +80,7 @@ class StreamNode {
   static constexpr std::size_t kIndexBytes = 64;  // of the stream's tree, for each node
 
   [[nodiscard]] Status check() const;
+  [[nodiscard]] Place place_at(std::size_t offset) const;
 
   StreamId first_;
   StreamId last_;

@@ -53,6 +53,7 @@ void compare(const Stream& stream, const StreamModel& model, Draw& draw) {
     ASSERT_EQ(fields_of(backward), at->second);
   }
   ASSERT_FALSE(backward.next());
+  ASSERT_EQ(stream.contains(from), model.contains(from));
   ASSERT_TRUE(stream.first_entry() == (model.empty() ? StreamId{} : model.begin()->first));
   ASSERT_TRUE(stream.last_entry() == (model.empty() ? StreamId{} : model.rbegin()->first));
 }
