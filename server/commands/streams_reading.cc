@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "base/check.h"
@@ -252,33 +251,16 @@ void answer_with_delivery(Context& context, Stream::Cursor& cursor, std::int64_t
 
 // Returns the pending entries that CLAIM takes over: those that have been idle long enough and are still in the stream.
 // Released entries come first, then the longest idle.
-std::vector<store::Delivery> find_idle(Context& context, const Stream& stream, ConsumerGroup& group,
-                                       const ReadOptions& options) {
-  const auto before = [](const store::Delivery& a, const store::Delivery& b) {
-    return std::tuple(a.consumer != nullptr, a.delivered_ms, a.order, a.id) <
-           std::tuple(b.consumer != nullptr, b.delivered_ms, b.order, b.id);
-  };
+std::vector<store::Delivery> find_idle(Context& context, const ConsumerGroup& group, const ReadOptions& options) {
   const auto min_idle_ms = static_cast<std::uint64_t>(*options.min_idle_ms);
   if (min_idle_ms > context.clock_ms && context.has(Feature::kRedis8Claim)) return {};
   const std::uint64_t latest_ms = context.clock_ms - std::min(min_idle_ms, context.clock_ms);
   store::Steps steps(context.breather);
-  if (!group.has_delivery_until(latest_ms, steps)) return {};
-  std::vector<store::Delivery> idle;  // a heap, with the first that has to give way on top
-  Breaths breaths(context);
-  group.pending().for_each({}, [&](const store::Delivery& delivery) {
-    breaths.step();
-    const bool full = options.count != 0 && idle.size() == options.count;
-    if (delivery.delivered_ms > latest_ms || (full && !before(delivery, idle.front()))) return true;
-    if (!stream.contains(delivery.id)) return true;
-    if (full) {
-      std::ranges::pop_heap(idle, before);
-      idle.pop_back();
-    }
+  std::vector<store::Delivery> idle;
+  group.for_each_idle(latest_ms, steps, [&](const store::Delivery& delivery) {
     idle.push_back(delivery);
-    std::ranges::push_heap(idle, before);
-    return true;
+    return idle.size() != options.count;
   });
-  std::ranges::sort_heap(idle, before);
   return idle;
 }
 
@@ -400,7 +382,7 @@ void need_group_read(Context& context, const ReadOptions& options, std::string_v
     if (consumer != nullptr && start.increment()) consumer->owned.for_each(start, need_one);
     return;
   }
-  if (options.min_idle_ms && !std::ranges::all_of(find_idle(context, *stream, group, options), need_one)) return;
+  if (options.min_idle_ms && !std::ranges::all_of(find_idle(context, group, options), need_one)) return;
   start = group.last_id();
   if (start.increment())
     need_entries(context, Stream::Cursor(*stream, start, store::kStreamIdMax), options.count, breaths);
@@ -471,7 +453,7 @@ void xreadgroup(Context& context) {
       continue;
     }
     const std::vector<store::Delivery> idle =
-        read.min_idle_ms ? find_idle(context, *stream, group, *options) : std::vector<store::Delivery>();
+        read.min_idle_ms ? find_idle(context, group, *options) : std::vector<store::Delivery>();
     if (idle.empty() && !has_new(*stream, group)) continue;
     reply.begin(key);
     answer_new(context, read, idle);
@@ -526,7 +508,13 @@ bool xreadgroup_can_claim(store::Store& store, std::uint32_t db, std::span<const
     const store::Key* const key = peek_key(store, db, arguments[position]);
     if (key == nullptr || key->type() != store::Type::kStream) return false;
     const ConsumerGroup* const group = static_cast<const Stream&>(*key->object()).find_group(name);
-    return group != nullptr && group->has_delivery_until(clock_ms - *min_idle_ms, steps);
+    if (group == nullptr) return false;
+    bool found = false;
+    group->for_each_idle(clock_ms - *min_idle_ms, steps, [&found](const store::Delivery&) {
+      found = true;
+      return false;
+    });
+    return found;
   });
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "server/store/stream.h"
 
@@ -219,7 +220,10 @@ void ConsumerGroup::disown(Consumer* consumer, StreamId id) {
 void ConsumerGroup::put_pending(const Delivery& delivery) {
   if (stream_.journaled) remember_delivery(delivery.id);
   stream_.report(&ValueObserver::pending_changed, std::string_view(name_), delivery.id);
-  oldest_delivery_ms_ = std::min(oldest_delivery_ms_, delivery.delivered_ms);
+  if (oldest_ != nullptr && age_of(delivery) < oldest_->end) {
+    oldest_->ages.insert(age_of(delivery));
+    if (oldest_->ages.size() > oldest_max()) drop_last_of_oldest();
+  }
   Delivery* const known = pending_.find_for_change(delivery.id, before_chunk());
   if (known == nullptr) {
     pending_.insert(delivery, stream_.shared_.epoch, before_chunk());
@@ -254,21 +258,57 @@ void ConsumerGroup::release(StreamId id, std::uint64_t count) {
   put_pending({id, 0, count, nullptr, order_});
 }
 
-bool ConsumerGroup::has_delivery_until(std::uint64_t latest_ms, Steps& steps) const {
-  if (latest_ms < oldest_delivery_ms_) return false;
-  std::uint64_t oldest_ms = ~std::uint64_t{0};
-  bool found = false;
+ConsumerGroup::Age ConsumerGroup::age_of(const Delivery& delivery) {
+  return {delivery.consumer != nullptr, delivery.delivered_ms, delivery.order, delivery.id};
+}
+
+// Adds the next `count` entries, and returns the first of them.
+std::set<ConsumerGroup::Age>::iterator ConsumerGroup::extend_oldest(std::size_t count, Steps& steps) const {
+  const Age begin = oldest_->end;
+  Age end = kAfterAll;
+  std::vector<Age> next;  // a heap, with the youngest on top
   pending_.for_each({}, [&](const Delivery& delivery) {
     steps.step();
-    if (delivery.delivered_ms >= oldest_ms && delivery.delivered_ms > latest_ms) return true;
-    const bool is_there = stream_.contains(delivery.id);
-    // RESTORE can make an id pending that XADD gives out later.
-    if (is_there || delivery.id > stream_.last_id()) oldest_ms = std::min(oldest_ms, delivery.delivered_ms);
-    found = is_there && delivery.delivered_ms <= latest_ms;
-    return !found;
+    const Age age = age_of(delivery);
+    if (age >= end || age < begin) return true;
+    next.push_back(age);
+    std::push_heap(next.begin(), next.end());
+    if (next.size() <= count) return true;
+    std::pop_heap(next.begin(), next.end());
+    end = next.back();
+    next.pop_back();
+    return true;
   });
-  if (!found) oldest_delivery_ms_ = oldest_ms;
-  return found;
+  for (const Age& age : next) {
+    steps.step();
+    oldest_->ages.insert(age);
+  }
+  oldest_->end = end;
+  return oldest_->ages.lower_bound(begin);
+}
+
+void ConsumerGroup::drop_last_of_oldest() const {
+  oldest_->end = oldest_->ages.extract(std::prev(oldest_->ages.end())).value();
+}
+
+void ConsumerGroup::for_each_idle(std::uint64_t latest_ms, Steps& steps,
+                                  const std::function<bool(const Delivery&)>& visit) const {
+  if (oldest_ == nullptr) oldest_ = std::make_unique<Oldest>();
+  std::set<Age>& ages = oldest_->ages;
+  std::size_t extension = oldest_max();
+  for (auto at = ages.begin();; steps.step()) {
+    if (at == ages.end() && oldest_->end != kAfterAll)
+      at = extend_oldest(std::exchange(extension, 2 * extension), steps);
+    if (at == ages.end() || (at->owned && at->delivered_ms > latest_ms)) break;
+    const Delivery* const delivery = pending_.find(at->id);
+    const bool is_current = delivery != nullptr && age_of(*delivery) == *at;
+    const bool is_there = is_current && stream_.contains(at->id);
+    if (is_there && at->delivered_ms <= latest_ms && !visit(*delivery)) break;
+    // RESTORE can make an id pending that XADD gives out later.
+    const bool stays = is_there || (is_current && at->id > stream_.last_id());
+    at = stays ? std::next(at) : ages.erase(at);
+  }
+  for (; ages.size() > 2 * oldest_max(); steps.step()) drop_last_of_oldest();
 }
 
 bool ConsumerGroup::acknowledge(StreamId id) {

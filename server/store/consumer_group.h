@@ -1,8 +1,11 @@
 #pragma once
 
+#include <compare>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -80,13 +83,14 @@ class ConsumerGroup {
   // Makes the entry pending for no consumer, and the last in the order of such entries. Needs feature level 3.
   void release(StreamId id, std::uint64_t count);
   [[nodiscard]] std::uint64_t released() const { return released_; }
-  // Whether an entry that is still in the stream was delivered at or before this time, or has been released.
-  [[nodiscard]] bool has_delivery_until(std::uint64_t latest_ms, Steps& steps) const;
+  // Calls `visit` until it returns false, for the entries that are still in the stream and were released, or delivered
+  // at or before this time. Released entries come first, then the longest idle. `visit` must not change the group.
+  void for_each_idle(std::uint64_t latest_ms, Steps& steps, const std::function<bool(const Delivery&)>& visit) const;
   // False when it was not pending.
   bool acknowledge(StreamId id);
 
   // ---- For its stream
-  void forget_oldest_delivery() { oldest_delivery_ms_ = 0; }
+  void forget_oldest() { oldest_.reset(); }
   void begin_walk();
   [[nodiscard]] bool walk(std::string& to, std::size_t bytes_max);
   // All parts, each as put_bytes.
@@ -109,6 +113,23 @@ class ConsumerGroup {
   using Chunk = IdList<Delivery>::Chunk;
   enum class Walked : std::uint8_t { kHead, kConsumers, kPending, kAll };
 
+  // The place of a pending entry in the order of `for_each_idle`.
+  struct Age {
+    bool owned = false;
+    std::uint64_t delivered_ms = 0;
+    std::uint64_t order = 0;
+    StreamId id;
+    friend auto operator<=>(const Age&, const Age&) = default;
+  };
+  // The start of that order. It holds every claimable entry before `end`, and may hold outdated ones. One scan of all
+  // pending entries finds a fixed share of them, so a claim takes constant amortized work with little memory. It only
+  // saves scans, and may differ between nodes.
+  struct Oldest {
+    std::set<Age> ages;
+    Age end;
+  };
+  static constexpr Age kAfterAll{true, ~std::uint64_t{0}, ~std::uint64_t{0}, kStreamIdMax};
+
   // Both in the table and in the lists of consumers.
   static constexpr std::int64_t kPendingBytes = sizeof(Delivery) + sizeof(Consumer::Owned) + 4;
   static constexpr std::int64_t kConsumerBytes = sizeof(Consumer) + 80;
@@ -125,6 +146,10 @@ class ConsumerGroup {
   [[nodiscard]] RecordBody consumer_part(const Consumer& consumer) const;
   [[nodiscard]] RecordBody pending_part(const Chunk& chunk) const;
   void write(const RecordBody& body) const;
+  [[nodiscard]] static Age age_of(const Delivery& delivery);
+  [[nodiscard]] std::size_t oldest_max() const { return 16 + pending_.size() / 64; }
+  std::set<Age>::iterator extend_oldest(std::size_t count, Steps& steps) const;
+  void drop_last_of_oldest() const;
   void put_pending(const Delivery& delivery);
   void own(Consumer* consumer, StreamId id);
   void disown(Consumer* consumer, StreamId id);
@@ -142,9 +167,7 @@ class ConsumerGroup {
   IdList<Delivery> pending_;
   std::uint64_t order_ = 0;  // of the next delivery
   std::uint64_t released_ = 0;
-  // A lower bound for the delivery times of the entries that can be claimed. It only saves scans, and may differ
-  // between nodes.
-  mutable std::uint64_t oldest_delivery_ms_ = 0;
+  mutable std::unique_ptr<Oldest> oldest_;  // null until the first `for_each_idle`
   std::int64_t bytes_ = 0;
   Epoch epoch_ = 0;
 

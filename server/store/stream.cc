@@ -176,7 +176,7 @@ void Stream::set_ids(StreamId last_id, std::uint64_t entries_added, StreamId max
   entries_added_ = entries_added;
   max_deleted_id_ = max_deleted_id;
   // The ids of trimmed entries that are still pending may now be given out again.
-  for (const auto& [name, group] : groups_) group->forget_oldest_delivery();
+  for (const auto& [name, group] : groups_) group->forget_oldest();
 }
 
 // Whole nodes as long as they may go, then, unless only whole ones may, entries from the front of the next
