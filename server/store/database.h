@@ -1,9 +1,11 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "server/store/deadlines.h"
 #include "server/store/hash_trie.h"
@@ -36,11 +38,26 @@ class Database {
  public:
   // For a change; the first one makes the 128 KiB of slots.
   [[nodiscard]] KeyTrie& slot(std::uint32_t number) {
-    if (slots_ == nullptr) slots_ = std::make_unique<std::array<KeyTrie, kSlotCount>>();
+    if (slots_ == nullptr) {
+      slots_ = std::make_unique<std::array<KeyTrie, kSlotCount>>();
+      maybe_used_.resize(kSlotCount / 64);
+    }
+    maybe_used_[number / 64] |= std::uint64_t{1} << number % 64;
     return (*slots_)[number];
   }
   [[nodiscard]] const KeyTrie& slot(std::uint32_t number) const {
     return slots_ == nullptr ? empty_slot() : (*slots_)[number];
+  }
+  // Returns the first slot from `number` on that has keys, or kSlotCount.
+  [[nodiscard]] std::uint32_t next_used_slot(std::uint32_t number) const {
+    while (number / 64 < maybe_used_.size()) {
+      const std::uint64_t bits = maybe_used_[number / 64] >> number % 64;
+      number += bits == 0 ? 64 - number % 64 : static_cast<std::uint32_t>(std::countr_zero(bits));
+      if (bits == 0) continue;
+      if (!(*slots_)[number].empty()) return number;
+      maybe_used_[number / 64] &= ~(std::uint64_t{1} << number % 64);
+    }
+    return kSlotCount;
   }
   [[gnu::noinline]] static const KeyTrie& empty_slot() {
     static const KeyTrie kEmpty;
@@ -57,6 +74,7 @@ class Database {
 
  private:
   std::unique_ptr<std::array<KeyTrie, kSlotCount>> slots_;
+  mutable std::vector<std::uint64_t> maybe_used_;  // a bit for each slot, which is clear only if the slot is empty
 };
 
 }  // namespace redraft::store

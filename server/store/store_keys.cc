@@ -61,6 +61,10 @@ std::uint64_t Store::scan(std::uint32_t db, std::uint64_t cursor, std::size_t co
     from = leaf == nullptr ? 0 : next;
     if (from == 0) ++slot;
     if (visited >= count) break;
+    if (from != 0 || work + 1 >= work_max) continue;
+    const std::size_t empty = std::min<std::size_t>(database.next_used_slot(slot) - slot, work_max - work - 1);
+    slot += static_cast<std::uint32_t>(empty);
+    work += empty;
   }
   return slot >= kSlotCount ? 0 : ScanCursor{slot, from >> (64 - kCursorHashBits)}.number();
 }
@@ -91,7 +95,7 @@ std::uint64_t Store::scan_sorted(std::uint32_t db, std::uint64_t cursor, std::si
       last = place;
     }
     if (leaf == nullptr) from = 0;
-    if (from == 0) ++slot;
+    if (from == 0) slot = database.next_used_slot(slot + 1);
   }
   return 0;
 }
@@ -120,7 +124,7 @@ void Store::for_each_key(const Database& database, std::uint32_t first_slot, std
                          const std::function<void(const Key&)>& visit) const {
   if (database.keys == 0) return;
   std::size_t since_breath = 0;
-  for (std::uint32_t slot = first_slot; slot < end_slot; ++slot) {
+  for (std::uint32_t slot = first_slot; slot < end_slot; slot = database.next_used_slot(slot + 1)) {
     std::uint64_t from = 0;
     while (KeyTrie::Leaf* leaf = database.slot(slot).leaf_from(from, from)) {
       for (std::uint32_t i = 0; i < leaf->count; ++i) {
@@ -142,7 +146,9 @@ const Key* Store::random_key(std::uint32_t db, std::uint64_t random) const {
   // From a random slot on, the first live key at or after a random rank.
   std::uint64_t looked = 0;
   for (std::uint32_t tried = 0; tried < kSlotCount && looked < 4096; ++tried) {
-    const KeyTrie& keys = database.slot(static_cast<std::uint32_t>((random + tried) % kSlotCount));
+    const auto slot = static_cast<std::uint32_t>((random + tried) % kSlotCount);
+    const KeyTrie& keys = database.slot(slot);
+    if (keys.empty()) tried += database.next_used_slot(slot) - slot - 1;
     const std::uint64_t size = keys.size();
     for (std::uint64_t i = 0; i < std::min<std::uint64_t>(size, 100); ++i, ++looked) {
       const Key* key = keys.at(((random >> 14) + i) % size).item();
