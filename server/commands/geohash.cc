@@ -104,11 +104,13 @@ std::optional<double> GeoShape::distance_inside(const Position& place) const {
   if (is_box) {
     // Along the place's own parallel, and along the meridian.
     const Position beside{centre.longitude, place.latitude};
-    if (latitude_distance(place.latitude, centre.latitude) > height / 2 || distance(place, beside) > width / 2) {
+    if (latitude_distance(place.latitude, centre.latitude) > height / 2 ||
+        is_surely_farther(place, beside, width / 2) || distance(place, beside) > width / 2) {
       return std::nullopt;
     }
     return distance(centre, place);
   }
+  if (is_surely_farther(centre, place, radius)) return std::nullopt;
   const double found = distance(centre, place);
   if (found > radius) return std::nullopt;
   return found;

@@ -1,5 +1,6 @@
 #include "server/commands/sphere.h"
 
+#include <algorithm>
 #include <cmath>
 #include <limits>
 
@@ -24,19 +25,29 @@ Reduced reduce(double radians) {
   return {static_cast<int>(static_cast<long>(quarters) & 3), rest};
 }
 
-// Taylor series, the last term first. For |x| <= pi/4 the terms left out are below the last bit.
+// Sums a Taylor series, the last term first, by sum = add_term(sum, k). Each step is monotonic in the sum, and gives 1
+// within twice the `square` of the argument. So if the last three steps give the same result for both of these bounds,
+// the earlier steps cannot change a bit of it.
+template <class AddTerm>
+double sum_series(int terms, double square, AddTerm add_term) {
+  if (square < 1e-4) {
+    const double sum = add_term(add_term(add_term(1 - 2 * square, 3), 2), 1);
+    if (sum == add_term(add_term(add_term(1 + 2 * square, 3), 2), 1)) return sum;
+  }
+  double sum = 1;
+  for (int k = terms; k >= 1; --k) sum = add_term(sum, k);
+  return sum;
+}
+
+// For |x| <= pi/4 the terms left out are below the last bit.
 double sine_series(double x) {
   const double square = x * x;
-  double sum = 1;
-  for (int k = 9; k >= 1; --k) sum = 1 - square * sum / ((2 * k) * (2 * k + 1));
-  return x * sum;
+  return x * sum_series(9, square, [square](double sum, int k) { return 1 - square * sum / ((2 * k) * (2 * k + 1)); });
 }
 
 double cosine_series(double x) {
   const double square = x * x;
-  double sum = 1;
-  for (int k = 9; k >= 1; --k) sum = 1 - square * sum / ((2 * k - 1) * (2 * k));
-  return sum;
+  return sum_series(9, square, [square](double sum, int k) { return 1 - square * sum / ((2 * k - 1) * (2 * k)); });
 }
 
 double sine_of(const Reduced& angle) {
@@ -52,9 +63,9 @@ bool reducible(double radians) {
 double small_arc_sine(double x) {
   const double half = x / std::sqrt(2 * (1 + std::sqrt(1 - x * x)));
   const double square = half * half;
-  double sum = 1;
-  for (int k = 15; k >= 1; --k) sum = 1 + square * sum * ((2 * k - 1) * (2 * k - 1)) / ((2 * k) * (2 * k + 1));
-  return 2 * half * sum;
+  return 2 * half * sum_series(15, square, [square](double sum, int k) {
+           return 1 + square * sum * ((2 * k - 1) * (2 * k - 1)) / ((2 * k) * (2 * k + 1));
+         });
 }
 
 }  // namespace
@@ -101,6 +112,20 @@ Position centroid(std::span<const Position> positions) {
 
 double latitude_distance(double latitude, double other) {
   return kEarthRadiusMeters * std::fabs(radians(other) - radians(latitude));
+}
+
+// Uses the haversine formula with a lower bound for each function, and a margin far above the rounding errors.
+bool is_surely_farther(const Position& a, const Position& b, double meters) {
+  const auto sine = [](double x) { return std::max(0.0, std::fabs(x) * (1 - x * x * (1.0 / 6))); };
+  const auto cosine = [](double x) {
+    const double square = x * x;
+    return std::max(0.0, 1 - square * (0.5 - square * (1.0 / 24 - square * (1.0 / 720))));
+  };
+  const double across = sine((radians(b.longitude) - radians(a.longitude)) / 2);
+  const double along = sine((radians(b.latitude) - radians(a.latitude)) / 2);
+  const double half_angle = (meters + 1e-3) * (1.000001 / (2 * kEarthRadiusMeters));
+  return along * along + cosine(radians(a.latitude)) * cosine(radians(b.latitude)) * across * across >
+         half_angle * half_angle;
 }
 
 double distance(const Position& a, const Position& b) {

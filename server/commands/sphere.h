@@ -35,6 +35,8 @@ struct Position {
 // Along a meridian, and by the haversine formula; meters.
 [[nodiscard]] double latitude_distance(double latitude, double other);
 [[nodiscard]] double distance(const Position& a, const Position& b);
+// A quick test that is true only if `distance` is above `meters`. The latitudes must not be within a degree of a pole.
+[[nodiscard]] bool is_surely_farther(const Position& a, const Position& b, double meters);
 
 // Returns the point of the sphere that lies in the direction of the mean of `positions`.
 [[nodiscard]] Position centroid(std::span<const Position> positions);

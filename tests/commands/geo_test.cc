@@ -45,6 +45,39 @@ TEST(Sphere, DistancesAreTheSameToTheLastBit_G1) {
   EXPECT_NEAR(distance(palermo, catania), 166274.1516, 0.0001);
 }
 
+TEST(Sphere, SmallArgumentsGiveTheBitsOfTheWholeSeries) {
+  Random random(3);
+  for (int i = 0; i < 100000; ++i) {
+    const double x = std::ldexp(between(random, 0, 0.5), -static_cast<int>(random.below(16)));
+    double sine = 1;
+    double cosine = 1;
+    for (int k = 9; k >= 1; --k) {
+      sine = 1 - x * x * sine / ((2 * k) * (2 * k + 1));
+      cosine = 1 - x * x * cosine / ((2 * k - 1) * (2 * k));
+    }
+    ASSERT_EQ(exact_sine(x), x * sine) << x;
+    ASSERT_EQ(exact_cosine(x), cosine) << x;
+    const double half = x / std::sqrt(2 * (1 + std::sqrt(1 - x * x)));
+    double sum = 1;
+    for (int k = 15; k >= 1; --k) sum = 1 + half * half * sum * ((2 * k - 1) * (2 * k - 1)) / ((2 * k) * (2 * k + 1));
+    ASSERT_EQ(exact_arc_sine(x), 2 * half * sum) << x;
+  }
+}
+
+TEST(Sphere, TheQuickTestNeverExcludesAPlaceAtTheRadius) {
+  Random random(4);
+  for (int i = 0; i < 100000; ++i) {
+    const Position a{between(random, -180, 180), between(random, -kLatitudeMax, kLatitudeMax)};
+    const double reach = std::ldexp(360, -static_cast<int>(random.below(36)));
+    const Position b{std::clamp(a.longitude + between(random, -reach, reach), -180.0, 180.0),
+                     std::clamp(a.latitude + between(random, -reach, reach), -kLatitudeMax, kLatitudeMax)};
+    const double meters = distance(a, b);
+    ASSERT_FALSE(is_surely_farther(a, b, meters)) << i;
+    if (meters < 1 || reach > 1 || std::fabs(a.latitude) > 60) continue;
+    ASSERT_TRUE(is_surely_farther(a, b, 0.99 * meters)) << i;
+  }
+}
+
 // Whatever the cells are, a search finds what a look at every place finds.
 TEST(GeoShape, CellsCoverTheArea) {
   Random random(2);
