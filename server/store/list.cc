@@ -459,9 +459,7 @@ std::unique_ptr<Object> List::copy(Breather& breather) const {
   Steps steps(breather);
   for (const ListChunk& chunk : chunks()) {
     steps.step(chunk.contents().size());
-    std::optional<ListChunk> other = ListChunk::of(chunk.contents(), chunk.count(), shared_.epoch);
-    ensure(other.has_value(), "a list's chunk holds whole elements");
-    made->add_chunk(made->chunks().size(), std::move(*other));
+    made->add_chunk(made->chunks().size(), chunk.copy(shared_.epoch));
   }
   made->quicklist_ = quicklist_;
   return made;

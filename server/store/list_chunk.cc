@@ -180,6 +180,14 @@ ListChunk ListChunk::split(std::size_t offset) {
   return behind;
 }
 
+ListChunk ListChunk::copy(Epoch epoch) const {
+  ListChunk made(epoch);
+  std::memcpy(made.splice(0, 0, bytes(), Growth::kExact), first(), bytes());
+  made.block_->count = block_->count;
+  made.block_->listpack = block_->listpack;
+  return made;
+}
+
 std::optional<ListChunk> ListChunk::of(std::string_view contents, std::uint64_t count, Epoch epoch) {
   if (contents.size() >= std::numeric_limits<std::uint32_t>::max() / 2) return std::nullopt;
   ListChunk chunk(epoch);

@@ -29,6 +29,7 @@ class ListChunk {
   explicit ListChunk(Epoch epoch);
   // What `contents` gave; nothing if it is malformed.
   [[nodiscard]] static std::optional<ListChunk> of(std::string_view contents, std::uint64_t count, Epoch epoch);
+  [[nodiscard]] ListChunk copy(Epoch epoch) const;
   ListChunk(ListChunk&& other) noexcept : block_(std::exchange(other.block_, nullptr)) {}
   ListChunk& operator=(ListChunk&& other) noexcept {
     std::swap(block_, other.block_);
