@@ -22,12 +22,8 @@ std::size_t length_width(std::uint64_t size) {
 }
 
 // Seven bits a byte, the highest in front; all but the frontmost byte are marked, for it is read from the end.
-void append_length_behind(std::string& to, std::uint64_t size) {
-  for (std::size_t i = length_width(size); i > 0; --i) {
-    const auto seven = static_cast<unsigned>(size >> (7 * (i - 1)) & 127);
-    const bool frontmost = i == length_width(size);
-    to.push_back(static_cast<char>(frontmost ? seven : seven | 128));
-  }
+char length_byte(std::uint64_t size, std::size_t width, std::size_t i) {
+  return static_cast<char>((size >> (7 * (width - 1 - i)) & 127) | (i == 0 ? 0 : 128));
 }
 
 }  // namespace
@@ -96,15 +92,17 @@ bool ListpackReader::take(Element& element) {
   if (counted_ && left_ == 0) return fail();
   const std::size_t size = read_element(element);
   if (size == 0) return fail();
-  std::string behind;
-  append_length_behind(behind, size);
-  if (rest_.substr(size, behind.size()) != behind) return fail();
-  rest_.remove_prefix(size + behind.size());
+  const std::size_t width = length_width(size);
+  if (rest_.size() - size < width) return fail();
+  for (std::size_t i = 0; i < width; ++i) {
+    if (rest_[size + i] != length_byte(size, width, i)) return fail();
+  }
+  rest_.remove_prefix(size + width);
   if (counted_) --left_;
   return true;
 }
 
-bool ListpackReader::next(std::string_view& element, std::string& scratch) {
+[[gnu::flatten]] bool ListpackReader::next(std::string_view& element, std::string& scratch) {
   Element taken;
   if (!take(taken)) return false;
   if (taken.is_integer) {
@@ -129,7 +127,7 @@ bool ListpackReader::next_integer(std::int64_t& value) {
   return true;
 }
 
-void ListpackWriter::add(std::string_view element) {
+[[gnu::flatten]] void ListpackWriter::add(std::string_view element) {
   if (element.size() <= resp::kIntegerTextMax) {
     if (const std::optional<std::int64_t> integer = resp::parse_int64(element)) return add_integer(*integer);
   }
@@ -179,7 +177,9 @@ void ListpackWriter::add_integer(std::int64_t value) {
 }
 
 void ListpackWriter::end_element(std::size_t begin) {
-  append_length_behind(blob_, blob_.size() - begin);
+  const std::size_t size = blob_.size() - begin;
+  const std::size_t width = length_width(size);
+  for (std::size_t i = 0; i < width; ++i) blob_.push_back(length_byte(size, width, i));
   ++count_;
 }
 

@@ -95,7 +95,8 @@ class Packer {
 
 }  // namespace
 
-bool lzf_expand(std::string_view packed, std::size_t size, std::string& to, store::Breather* breather) {
+[[gnu::flatten]] bool lzf_expand(std::string_view packed, std::size_t size, std::string& to,
+                                 store::Breather* breather) {
   if (size > packed.size() * kMatchMax) return false;
   const std::size_t begin = to.size();
   to.reserve(begin + size);
@@ -126,7 +127,8 @@ bool lzf_expand(std::string_view packed, std::size_t size, std::string& to, stor
   return to.size() - begin == size;
 }
 
-bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to, store::Breather* breather) {
+[[gnu::flatten]] bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to,
+                               store::Breather* breather) {
   const std::size_t begin = to.size();
   if (bytes.size() < std::size_t{1} << 31 && Packer(bytes, size_max, to).run(Progress(breather))) return true;
   to.resize(begin);
