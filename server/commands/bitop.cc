@@ -177,6 +177,8 @@ void bitop(Context& context) {
   const std::size_t piece =
       context.store.journal() != nullptr ? store::Key::kInlineMax : 4 * store::LongString::kPageSize;
   for (std::size_t at = 0; at < *size; at += piece) {
+    // Freeing the old value in step lets the new pages reuse memory that is still cached.
+    context.store.free_some(piece / store::LongString::kPageSize);
     context.store.write_range(context.db, to, at, combination.bytes(at, std::min(piece, *size - at)));
   }
   clear_deadline(context, to);
