@@ -45,7 +45,7 @@ class Array final : public Object {
     const Chunks& chunks_;
     Chunks::const_iterator chunk_;
     std::size_t at_ = 0;
-    std::size_t boundary_ = 0;  // the next element is at this position of the chunk, or before it when descending
+    std::size_t boundary_ = 0;       // the next element is at this position of the chunk, or before it when descending
     std::size_t ascending_end_ = 0;  // the positions of the chunk before this one are known to be in the range
     std::uint64_t to_;
     bool descending_;
