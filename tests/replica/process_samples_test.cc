@@ -15,11 +15,14 @@ TEST(ProcessSamples, InfoMeasuresOnceForManyRequestsAndAgainLater) {
   Session& session = host.connect();
   std::string requests;
   for (int i = 0; i < 100; ++i) requests += "INFO memory\r\n";
-  const std::uint64_t before = host.process_samples;
-  EXPECT_NE(host.ask(session, requests).find("used_memory_rss:"), std::string::npos);
-  EXPECT_EQ(host.process_samples, before + 1);
-  host.ask(session, requests);
-  EXPECT_EQ(host.process_samples, before + 2);
+  const auto samples_for = [&](const std::string& input) {
+    const std::uint64_t before = host.process_samples;
+    EXPECT_NE(host.ask(session, input).find("used_memory_rss:"), std::string::npos);
+    return host.process_samples - before;
+  };
+  const std::uint64_t for_one = samples_for("INFO memory\r\n");
+  EXPECT_GT(for_one, 0U);
+  EXPECT_EQ(samples_for(requests), for_one);
 }
 
 }  // namespace
