@@ -183,9 +183,8 @@ void Ranking::erase(Node& node, Scored* scored) {
 }
 
 void Ranking::erase(Leaf& leaf, Scored* scored) {
-  // Comparing addresses is faster than a binary search, which reads the members.
-  const auto at = static_cast<std::size_t>(std::find(leaf.items, leaf.items + leaf.count, scored) - leaf.items);
-  ensure(at < leaf.count, "a member that is taken out of the order is there");
+  const std::size_t at = last_while(leaf.items, leaf.count, not_behind(scored));
+  ensure(leaf.items[at] == scored, "a member that is taken out of the order is there");
   close_gap(leaf.items, at, leaf.count);
   --leaf.count;
 }
