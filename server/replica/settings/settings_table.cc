@@ -554,7 +554,8 @@ const Directive* find_directive(std::string_view name) {
   if (name.size() > 100) return nullptr;  // longer than any directive
   // INFO looks up several directives for each request.
   static const auto& by_name = *[] {
-    auto* all = new std::unordered_map<std::string_view, const Directive*>();  // threads may use it during exit
+    // Threads may use the map during exit, so it is never freed. It is also never iterated.
+    auto* all = new std::unordered_map<std::string_view, const Directive*>();
     for (const Directive& directive : kDirectives) {
       all->emplace(directive.name, &directive);
       if (!directive.alias.empty()) all->emplace(directive.alias, &directive);
