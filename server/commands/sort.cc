@@ -297,9 +297,8 @@ void load_items(Context& context, const store::Key& key, Places range, Items& it
   } else {
     std::size_t place = 0;
     for_each_member(static_cast<const store::Set&>(*key.object()), [&](std::string_view member) {
-      if (place - range.first < range.count) add(member);
-      ++place;
-      return true;
+      place - range.first < range.count ? add(member) : breaths.count(kScanWork);
+      return ++place < range.first + range.count;
     });
   }
 }

@@ -168,7 +168,9 @@ void answer_full_consumer(Context& context, const ConsumerGroup& group, const Co
   });
 }
 
-void answer_full_group(Context& context, const Stream& stream, const ConsumerGroup& group, std::uint64_t count) {
+void answer_full_group(Context& context, const Stream& stream, const ConsumerGroup& group, std::uint64_t count,
+                       Breaths& breaths) {
+  breaths.step();
   const bool counts_released = context.has(Feature::kReleasedEntries);
   context.reply.map(counts_released ? 8 : 7);
   field(context, "name", std::string_view(group.name()));
@@ -188,7 +190,10 @@ void answer_full_group(Context& context, const Stream& stream, const ConsumerGro
   });
   context.reply.bulk("consumers");
   context.reply.array(group.consumers().size());
-  for (const auto& [name, consumer] : group.consumers()) answer_full_consumer(context, group, *consumer, count);
+  for (const auto& [name, consumer] : group.consumers()) {
+    breaths.step();
+    answer_full_consumer(context, group, *consumer, count);
+  }
 }
 
 // FULL's COUNT; nothing without FULL, and false when an error was answered.
@@ -236,14 +241,17 @@ void xinfo_stream(Context& context) {
   answer_entries(context, Stream::Cursor(*stream, {}, store::kStreamIdMax), *count);
   context.reply.bulk("groups");
   context.reply.array(stream->groups().size());
-  for (const auto& [name, group] : stream->groups()) answer_full_group(context, *stream, *group, *count);
+  Breaths breaths(context);
+  for (const auto& [name, group] : stream->groups()) answer_full_group(context, *stream, *group, *count, breaths);
 }
 
 void xinfo_groups(Context& context) {
   const Stream* const stream = find_present(context);
   if (stream == nullptr) return;
   context.reply.array(stream->groups().size());
+  Breaths breaths(context);
   for (const auto& [name, group] : stream->groups()) {
+    breaths.step();
     context.reply.map(6);
     field(context, "name", std::string_view(name));
     field(context, "consumers", std::uint64_t{group->consumers().size()});
@@ -260,7 +268,9 @@ void xinfo_consumers(Context& context) {
   const ConsumerGroup* const group = stream->find_group(context.argument(3));
   if (group == nullptr) return answer_unknown_group(context);
   context.reply.array(group->consumers().size());
+  Breaths breaths(context);
   for (const auto& [name, consumer] : group->consumers()) {
+    breaths.step();
     const auto now = static_cast<std::int64_t>(context.clock_ms);
     const std::int64_t idle = now - static_cast<std::int64_t>(consumer->seen_ms);
     context.reply.map(4);
