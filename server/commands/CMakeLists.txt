@@ -24,6 +24,7 @@ add_library(commands
   # the families
   blocking.cc cluster_scan.cc counters.cc effects.cc effects_fields.cc effects_streams.cc execute.cc expire.cc increx.cc
   keys.cc lcs.cc list_pops.cc lists.cc
+  read_meter.cc
   short_reads.cc
   longest_common_subsequence.cc object.cc replicated.cc scan.cc set_algebra.cc sets.cc sort.cc string_ranges.cc
   strings.cc waiters.cc

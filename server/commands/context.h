@@ -24,6 +24,7 @@ namespace redraft::commands {
 
 class Effects;
 class MemoryBudget;
+class ReadMeter;
 class ScriptHost;
 
 // Who sent a command: enough to find the receiver of a blocking pop on whatever node it is connected to. `connection`
@@ -170,6 +171,7 @@ class Context {
   // and syntax rules for clients are waived (docs/operate/migrate.md, "Commands of the source").
   bool from_source = false;
   MemoryBudget* budget = nullptr;  // nullptr: no limit applies (memory_claims.h)
+  ReadMeter* meter = nullptr;      // set if every node runs this read, which must therefore be short
   // Where a read that waits on its own node leaves what it waits for (XREAD BLOCK, waiters.h), with `blocked` set;
   // nullptr where a read may not wait.
   ReadWait* read_wait = nullptr;
@@ -181,7 +183,8 @@ class Context {
   bool blocked = false;
   std::uint64_t block_timeout_ms = 0;
   // The work of the command that neither its arguments nor its reply show, in steps of about 10 ns. It decides when a
-  // script ends, so it must be the same on every node, and a change needs a new feature level.
+  // script ends and whether a logged read is short, so it must be the same on every node, and a change needs a new
+  // feature level.
   std::uint64_t work = 0;
   // The bytes that the command may still take for its reply and as working memory (memory/transient_memory.h).
   std::uint64_t memory_left = kNoTransientMax;

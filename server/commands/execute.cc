@@ -1,6 +1,7 @@
 #include "resp/subnormal.h"
 #include "server/commands/context.h"
 #include "server/commands/effects.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/waiters.h"
 #include "server/store/store.h"
 
@@ -58,7 +59,7 @@ void execute(Context& context) {
   const bool touching = clock.touching();
   // TOUCH updates the access clock even on a connection with CLIENT NO-TOUCH.
   clock.set_touching((touching && !is_no_touch(context.command->id)) || context.command->id == CommandId::kTouch);
-  run_alone(context);
+  context.meter == nullptr ? run_alone(context) : context.meter->run(context);
   clock.set_touching(touching);
   if (context.applying && context.may_block && context.store.waiters().any_ready()) serve_waiters(context);
 }

@@ -139,6 +139,8 @@ enum class Feature : std::uint8_t {
                        // refused whole (memory/transient_memory.h).
 
   kLoggedMessages = 6,  // A proxied PUBLISH is logged, and other shards forward such messages to the home shard's log.
+  kMeasuredReads = 6,   // Any read that precedes a write of its session is logged, and runs within a budget
+                        // (read_meter.h). The reply of a queued TIME is not charged to its session.
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

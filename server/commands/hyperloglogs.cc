@@ -100,7 +100,7 @@ bool merge_keys(Context& context, std::span<const std::string_view> keys, HyperL
                 bool& any_dense) {
   Breaths breaths(context);
   for (const std::string_view key : keys) {
-    breaths.count(registers.size());
+    breaths.count(registers.size() / 16);
     Found found = find_hyperloglog(context, key);
     if (!found.usable) return false;
     if (!found.present) continue;

@@ -11,6 +11,7 @@
 #include "server/commands/glob.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/table/server.h"
 #include "server/store/scan_cursor.h"
 
@@ -173,11 +174,12 @@ void keys(Context& context) {
   const resp::Writer::Deferred whole = context.reply.defer();
   std::size_t count = 0;
   const auto add = [&](const store::Key& key) {
+    count_glob(context, pattern, key.name());
     if (!all && !glob_matches(pattern, key.name(), steps)) return;
     context.reply.bulk(key.name());
     ++count;
   };
-  if (reply_must_be_deterministic(context)) {
+  if (reply_must_be_deterministic(context) || context.meter != nullptr) {
     scan_keys(context, 0, ~std::size_t{0}, add);
   } else {
     context.store.for_each_key(context.db, context.breather, add);

@@ -45,11 +45,13 @@ std::string_view type_name(Context& context, std::string_view key) {
 std::uint64_t scan_keys(Context& context, std::uint64_t cursor, std::size_t count,
                         const std::function<void(const store::Key&)>& visit,
                         const std::function<bool(std::string_view)>& selects) {
-  if (!context.from_script) return context.store.scan(context.db, cursor, count, visit, selects);
+  const bool is_measured = context.meter != nullptr;
+  if (!context.from_script && !is_measured) return context.store.scan(context.db, cursor, count, visit, selects);
   const auto counted = [&](const store::Key& key) {
     context.work += kLookupWork;
     visit(key);
   };
+  if (is_measured) return context.store.scan_sorted(context.db, cursor, count, context.breather, counted);
   const std::uint64_t next = reply_must_be_deterministic(context)
                                  ? context.store.scan_sorted(context.db, cursor, count, context.breather, counted)
                                  : context.store.scan(context.db, cursor, count, counted, selects);

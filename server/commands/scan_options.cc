@@ -4,6 +4,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/glob.h"
+#include "server/commands/read_meter.h"
 
 namespace redraft::commands {
 
@@ -16,11 +17,13 @@ constexpr std::int64_t kCountMax = 10000;
 }  // namespace
 
 bool ScanOptions::matches(std::string_view text) const {
+  if (pattern) count_glob(*context, *pattern, text);
   return !pattern || (!matches_nothing && glob_matches(*pattern, text, steps));
 }
 
 std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t first, bool knows_type) {
   ScanOptions options;
+  options.context = &context;
   options.steps = store::Steps(context.breather);
   for (std::size_t i = first; i < context.argument_count(); ++i) {
     const bool has_value = i + 1 < context.argument_count();

@@ -15,6 +15,7 @@ struct ScanOptions {
   std::size_t count = 10;
   bool no_values = false;               // NOVALUES of HSCAN, or NOSCORES of ZSCAN
   bool matches_nothing = false;         // see glob_has_too_many_stars
+  Context* context = nullptr;
   mutable store::Steps steps{nullptr};  // of all `matches` together
 
   [[nodiscard]] bool matches(std::string_view text) const;

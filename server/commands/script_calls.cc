@@ -11,6 +11,7 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/memory/charged_execution.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/store/breather.h"
@@ -100,6 +101,7 @@ Called ScriptCalls::call(std::span<const std::string_view> arguments, resp::Writ
   is_unsupported_ = false;
   const Command* const command = find(arguments);
   if (command == nullptr) return refuse("Unknown Redis command called from script");
+  if (context_.meter != nullptr && !may_repeat_in_script(*command)) return {Called::Kind::kStop};
   const Called objection = check(*command, arguments);
   if (objection.kind == Called::Kind::kRefused && host_.watcher() != nullptr) {
     const std::string error = (objection.error.starts_with('-') ? "" : "-ERR ") + std::string(objection.error);
@@ -110,6 +112,7 @@ Called ScriptCalls::call(std::span<const std::string_view> arguments, resp::Writ
   if (watcher != nullptr) watcher->script_calls(db_, *command, arguments);
   const std::size_t begin = reply.out().size();
   const Called called = run(*command, arguments, reply);
+  if (context_.meter != nullptr && context_.meter->is_long()) return {Called::Kind::kStop};
   if (watcher != nullptr && called.kind == Called::Kind::kReplied) {
     watcher->script_called(*command, arguments, std::string_view(reply.out()).substr(begin));
   }
@@ -194,6 +197,7 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   inner.from_script = true;
   inner.from_source = context_.from_source;
   inner.budget = context_.budget;
+  inner.meter = context_.meter;
   const bool is_shard = context_.store.shards().active();
   if (is_shard && !context_.surroundings.enter_command(inner)) return refuse("The script is going to be undone");
   try {

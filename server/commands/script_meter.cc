@@ -4,6 +4,7 @@
 
 #include "server/commands/memory/charged_execution.h"
 #include "server/commands/memory/memory_demand.h"
+#include "server/commands/read_meter.h"
 #include "server/store/store.h"
 
 namespace redraft::commands {
@@ -79,6 +80,7 @@ void ScriptMeter::add_input(std::uint64_t bytes) {
   const store::Journal* const journal = context_.store.journal();
   budget_.effort = std::max(kBaseEffort, kEffortPerFixedStep * fixed_steps_) +
                    (journal == nullptr ? 0 : kEffortEarnedPerKey * journal->old_key_count());
+  if (context_.meter != nullptr) budget_.effort = 2 * ReadMeter::kSteps;  // for its commands and for its own code
   if (fixed_memory_ != 0) {
     budget_.memory_bytes = fixed_memory_;
     budget_.heap_bytes = std::max(kBaseBudget.heap_bytes, 4 * fixed_memory_);

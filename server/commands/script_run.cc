@@ -8,6 +8,7 @@
 #include "resp/number.h"
 #include "server/commands/arguments.h"
 #include "server/commands/memory/charged_execution.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/script_calls.h"
 #include "server/store/store.h"
 
@@ -87,7 +88,7 @@ bool run_script(Context& context, const ScriptRun& run) {
   running.name = run.name;
   running.arguments = context.arguments;
   running.function = run.function;
-  running.applying = context.applying;
+  running.applying = context.applying && context.meter == nullptr;
   host.begin_run(running);
   std::optional<ScriptMeter> meter;
   if (context.has(Feature::kAtomicScripts)) meter.emplace(context, memory_for_script(context, host));
@@ -107,6 +108,13 @@ bool run_script(Context& context, const ScriptRun& run) {
   const bool wrote = host.running()->wrote;
   host.end_run();
   const bool lacked_memory = !outside.limit_error().empty();
+  if (context.meter != nullptr) {
+    // A script that was stopped runs again as an ordinary read, which finds out whether it writes.
+    const bool is_short =
+        ending == scripting::Ending::kNone && !lacked_memory && context.reply.nominal_size(start) <= ReadMeter::kBytes;
+    if (!is_short) context.meter->set_long();
+    return run.writes;
+  }
   if (lacked_memory) {
     context.reply.rollback(start);
     context.reply.error(outside.limit_error() + " script: " + std::string(run.name));

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/script_host.h"
 #include "server/scripting/machine.h"
 #include "server/scripting/shebang.h"
@@ -28,17 +29,19 @@ struct ScriptRun {
 // commands whose script never ran.
 class WatchedRun {
  public:
-  explicit WatchedRun(Context& context) : host_(script_host(context)) {
+  explicit WatchedRun(Context& context) : host_(script_host(context)), meter_(context.meter) {
     if (host_.watcher() != nullptr) host_.watcher()->script_begins(context);
   }
   WatchedRun(const WatchedRun&) = delete;
   WatchedRun& operator=(const WatchedRun&) = delete;
   ~WatchedRun() {
-    if (host_.watcher() != nullptr) host_.watcher()->script_ended(host_.wants_log());
+    const bool runs_again = host_.wants_log() || (meter_ != nullptr && meter_->is_long());
+    if (host_.watcher() != nullptr) host_.watcher()->script_ended(runs_again);
   }
 
  private:
   ScriptHost& host_;
+  const ReadMeter* meter_;
 };
 
 // Reads numkeys at argument 2; false when an error was answered. `not_a_number` is the text for what is none.

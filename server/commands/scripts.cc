@@ -9,6 +9,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/script_host.h"
 #include "server/commands/script_run.h"
 #include "server/commands/table.h"
@@ -40,7 +41,7 @@ void evaluate(Context& context, std::string_view sha, std::string_view body, boo
   ScriptHost::Script* const script =
       host.prepare(sha, body, shebang_words(context), script_environment(context.level), error);
   if (script == nullptr) return context.reply.error(error);
-  if (context.applying) context.store.scripts().evaluated(sha, body);
+  if (context.applying && context.meter == nullptr) context.store.scripts().evaluated(sha, body);
   script->writes = run_script(context, {.image = script->image,
                                         .name = sha,
                                         .flags = script->flags,
@@ -58,6 +59,7 @@ void evaluate_digest(Context& context, bool read_only) {
   if (const std::string* const body = context.store.scripts().body(sha)) {
     return evaluate(context, sha, *body, read_only);
   }
+  if (context.meter != nullptr) context.meter->set_long();  // the client's own node may know the script
   ScriptHost::Script* const known = context.applying ? nullptr : script_host(context).find(sha);
   if (known == nullptr) return context.reply.error(kNoScriptError);
   const std::string kept = known->body;

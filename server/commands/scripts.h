@@ -33,6 +33,10 @@ enum class ScriptPath : std::uint8_t {
 [[nodiscard]] constexpr bool is_script_call(const Command& command) {
   return is_script_call(command.id);
 }
+// Returns true for a command that writes or only reads, depending on its script or on the data.
+[[nodiscard]] inline bool may_only_read(const Command& command) {
+  return command.id == CommandId::kPfcount || (is_script_call(command) && !command.is(kReadonly));
+}
 // For a script call on the leader.
 [[nodiscard]] ScriptPath script_path(const Command& command, std::span<const std::string_view> arguments,
                                      const store::Store& store, ScriptHost& host);

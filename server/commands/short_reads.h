@@ -12,6 +12,8 @@ class Store;
 
 namespace redraft::commands {
 
+// These rules apply below feature level 6, and for proxies of release 0.5.0. Otherwise a ReadMeter decides.
+
 // The most bytes of arguments and values that a short read handles.
 inline constexpr std::uint64_t kShortReadMax = std::uint64_t{16} << 10;
 

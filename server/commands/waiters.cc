@@ -136,6 +136,7 @@ void serve(Context& context, const store::Waiter& waiter) {
 // (redis/redis:src/blocked.c, handleClientsBlockedOnKeys).
 void serve_waiters(Context& context) {
   if (context.store.follows()) return;  // nothing is taken out of another server's data: they wait until it ends
+  if (context.meter != nullptr) return;  // a later command or the end of the entry serves them
   store::Waiters& waiters = context.store.waiters();
   std::uint32_t db = 0;
   std::string key;

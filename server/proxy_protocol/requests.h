@@ -139,8 +139,10 @@ inline constexpr std::uint64_t kImmediateClose_ms = 20;
 struct Seen {
   static constexpr std::string_view kName = "SEEN";
   std::uint64_t confirmed = 0;
-  std::uint64_t writes_until = 0;
-  static auto fields(auto& self) { return std::tie(self.confirmed, self.writes_until); }
+  std::uint64_t writes_until = 0;  // a request that may write follows the requests before this one
+  // The same without scripts, which may only read. Release 0.5.0 does not understand this field.
+  std::optional<std::uint64_t> sure_writes_until = {};
+  static auto fields(auto& self) { return std::tie(self.confirmed, self.writes_until, self.sure_writes_until); }
 };
 
 struct Retry : NoFields {

@@ -85,6 +85,7 @@ struct ProxyLink {
   bool awaits_retry = false;   // a request was deferred
   // The newest term in which a request of this connection was logged in a session.
   std::uint64_t recorded_term = 0;
+  std::uint64_t last_write = 0;  // the number of the newest request that was known to write; 0: none
 
   std::optional<MessageCursor> cursor = {};  // unset if the proxy does not understand positions
 
@@ -104,10 +105,12 @@ struct ProxyLink {
 // number on the connection.
 struct ProxySession {
   std::uint64_t term = 0;
-  bool may_defer = false;          // the proxy understands -DEFERRED, and can still send requests
-  bool logs_publish = false;       // the proxy takes PUBLISH for a write of this session
-  std::uint64_t confirmed = 0;     // the proxy has the replies up to this request
-  std::uint64_t writes_until = 0;  // a write follows the requests up to this one
+  bool may_defer = false;               // the proxy understands -DEFERRED, and can still send requests
+  bool logs_publish = false;            // the proxy takes PUBLISH for a write of this session
+  bool resends_long_reads = false;      // after a deferral, the proxy does not announce a write after the first read
+  std::uint64_t confirmed = 0;          // the proxy has the replies up to this request
+  std::uint64_t writes_until = 0;       // a request that may write follows the requests before this one
+  std::uint64_t sure_writes_until = 0;  // the same for a request that cannot be a mere read
   // The newest request whose reply the proxy could recover after a failover, because the reply is stored or
   // predictable. `unrecoverable` is the newest one before it for which that is not so.
   std::uint64_t recoverable = 0;

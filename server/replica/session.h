@@ -109,6 +109,7 @@ struct Transaction {
   bool local = false;            // one of them is the node's own, and must run once
   bool has_local_reply = false;  // only this node can produce the reply of one of them
   bool changes_data = false;     // one of them is a write command, which min-replicas-to-write may refuse
+  bool needs_one_node = false;   // one of them fails commands::may_repeat_on_all_nodes
   std::uint32_t count = 0;       // of the commands queued, for CLIENT LIST
   // It may change the connection's database, user, protocol or subscriptions.
   bool changes_session = false;

@@ -35,13 +35,15 @@ TEST(ProtocolTest, ARequestIsEncodedAsItWasParsed) {
   expect_round_trip<BeginSession>("CLIENT PROXIED SESSION 2 5 6 1 18446744073709551615");
   expect_round_trip<CheckMissed>("CLIENT PROXIED MISSED 10 20");
   expect_round_trip<AnnounceResends>("CLIENT PROXIED RESENDS 1 2 3 4");
+  expect_round_trip<Seen>("CLIENT PROXIED SEEN 1 2");
+  expect_round_trip<Seen>("CLIENT PROXIED SEEN 1 3 2");
   expect_round_trip<AskView>("CLIENT PROXIED VIEW");
   expect_round_trip<ConfirmMark>("CLIENT PROXIED CONFIRM 9223372036854775808");
 }
 
 TEST(ProtocolTest, AMalformedRequestIsNotParsed) {
   for (const char* const line :
-       {"C P SEEN 1", "C P SEEN 1 2 3", "C P SEEN 1 x", "C P SEEN 1 -2", "C P END 1 2", "C P"}) {
+       {"C P SEEN 1", "C P SEEN 1 2 3 4", "C P SEEN 1 x", "C P SEEN 1 -2", "C P END 1 2", "C P"}) {
     EXPECT_FALSE(parse<Seen>(split_words(line))) << line;
   }
   EXPECT_FALSE(parse<AnnounceResends>(split_words("C P RESENDS 1 2 3")));

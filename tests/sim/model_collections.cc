@@ -89,13 +89,14 @@ resp::Reply Model::llen(const Call& call) {
   return count(list.value == nullptr ? 0 : list.value->size());
 }
 
-resp::Reply Model::lrange(const Call& call) {  // 0 -1 only
+resp::Reply Model::lrange(const Call& call) {  // from 0, to -1 or to a place
   const auto list = container<List>(call);
   if (list.wrong) return reply::wrong_type();
   std::vector<resp::Reply> elements;
   if (list.value != nullptr) {
     for (const std::string& element : *list.value) elements.push_back(reply::bulk(element));
   }
+  if (call.at(3) != "-1") elements.resize(std::min<std::size_t>(elements.size(), std::stoull(call.at(3)) + 1));
   return reply::array(std::move(elements));
 }
 

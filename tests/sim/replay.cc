@@ -291,6 +291,8 @@ Verdict Replay::execute(std::uint64_t node, std::uint64_t connection_number, std
   if (record == nullptr) return "the log holds a command that nobody sent" + here();
   if (record->deferred) return std::nullopt;
   const Command& command = record->operation.command;
+  if (is(command, "PING"))
+    return settle(*record, command.size() == 1 ? reply::simple("PONG") : reply::bulk(command[1]));
   if (is(command, "BLPOP")) {
     const auto element = model_.pop_blocking(command, clock_ms_);
     if (element) return settle(*record, *element);

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 
+#include "server/commands/read_meter.h"
 #include "server/commands/short_reads.h"
 
 namespace redraft::sim {
@@ -56,7 +57,7 @@ void SessionCheck::close(const replica::Applied& command, const replica::Ran& ra
   }
   if (!ran.request || command.level < commands::kFifthLevel) return;
   const std::string where = " at index " + std::to_string(state_.applied().value);
-  if (ran.is_read && reply_.size() > commands::kShortReadMax) {
+  if (ran.is_read && reply_.size() > (command.is_measured ? commands::ReadMeter::kBytes : commands::kShortReadMax)) {
     broken_ = "every node runs a read with a reply of " + std::to_string(reply_.size()) + " bytes" + where;
   }
   const store::SessionTable::Session* const session = state_.store()->session_table().find(ran.request->session);

@@ -267,10 +267,26 @@ Verdict Large::verdict(const std::vector<resp::Reply>& finals) {
 
 // ---- LargeReplies
 
+namespace {
+
+// Returns a script call that reads a counter, is too long for the log, or writes. A body that is new to the leader is
+// taken for a read at first.
+Command script_on_counter(Random& random) {
+  const std::string body =
+      "for i = 1, tonumber(ARGV[1]) do end if ARGV[2] == '0' then redis.call('INCR', KEYS[1]) end "
+      "return redis.call('GET', KEYS[1]) -- " +
+      std::to_string(random.below(30));
+  return {"EVAL", body, "1", "replies:script", random.chance(1, 8) ? "30000" : "1", std::to_string(random.below(8))};
+}
+
+}  // namespace
+
 std::vector<Command> LargeReplies::set_up() {
   Command push{"RPUSH", "replies:list"};
   push.resize(20, std::string(1000, 'e'));
-  return {{"SET", "replies:large", std::string(150'000, 'l')}, std::move(push)};
+  Command push_many{"RPUSH", "replies:long"};
+  push_many.resize(1500, "e");
+  return {{"SET", "replies:large", std::string(150'000, 'l')}, std::move(push), std::move(push_many)};
 }
 
 void LargeReplies::step(Client& client, std::function<void()> done) {
@@ -281,7 +297,7 @@ void LargeReplies::step(Client& client, std::function<void()> done) {
   const Command get_large{"GET", is_large ? "replies:large" : "replies:varies"};
   std::vector<Command> commands;
   for (std::uint64_t left = random.between(1, is_large ? 8 : 4); left > 0; --left) {
-    switch (random.below(is_large ? 8 : 5)) {
+    switch (random.below(is_large ? 12 : 9)) {
       case 0:
         commands.insert(commands.end(), {get_large, increment});
         break;
@@ -294,6 +310,17 @@ void LargeReplies::step(Client& client, std::function<void()> done) {
         break;
       case 3:
         commands.insert(commands.end(), {{"GET", "replies:count"}, increment});
+        break;
+      case 4:
+        commands.insert(commands.end(), {{"LRANGE", "replies:long", "0", is_large ? "-1" : "2"}, increment});
+        break;
+      case 5:
+        commands.insert(commands.end(),
+                        {{"MULTI"}, {"GET", "replies:count"}, get_large, get_large, {"EXEC"}, increment});
+        break;
+      case 6:
+      case 7:
+        commands.insert(commands.end(), {script_on_counter(random), script_on_counter(random), increment});
         break;
       default:
         commands.insert(commands.end(), {{"MULTI"}, get_large, get_large, get_large, increment, {"EXEC"}});

@@ -50,6 +50,7 @@ Status check_json_depth(std::size_t containers, std::size_t depth) {
 bool JsonCall::check(const Status& status) {
   if (status) return true;
   if (status.error().code == ErrorCode::kNoSpace) {
+    if (context.meter != nullptr) context.meter->set_long();  // an ordinary read gets more memory
     return context.reply.error(memory_max() < transient_max(context) ? kOverFreeMemory : kOverTransientMax), false;
   }
   return context.reply.error("ERR " + status.error().message), false;

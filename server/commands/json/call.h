@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "server/commands/context.h"
+#include "server/commands/read_meter.h"
 #include "server/json/edits.h"
 #include "server/json/parse.h"
 #include "server/json/path.h"
@@ -37,8 +38,13 @@ struct JsonPath : json::Path {
 // or nothing has replied with an error.
 class JsonCall {
  public:
-  explicit JsonCall(Context& of) : context(of), budget(json::Path::kStepsMax, [&of] { of.breather.breathe(); }) {}
-  ~JsonCall() { context.work += 2 * kScanWork * budget.spent(); }
+  static constexpr std::uint64_t kWorkPerStep = 2 * kScanWork;
+
+  explicit JsonCall(Context& of)
+      : context(of), budget(of.meter == nullptr ? json::Path::kStepsMax : ReadMeter::kSteps / kWorkPerStep, [&of] {
+          of.breather.breathe();
+        }) {}
+  ~JsonCall() { context.work += kWorkPerStep * budget.spent(); }
 
   // Parses argument `i`, or returns the legacy root if there are fewer arguments.
   [[nodiscard]] std::optional<JsonPath> path(std::size_t i);

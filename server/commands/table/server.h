@@ -208,7 +208,7 @@ inline constexpr Record kServerCommands[] = {
                 "replicated to all nodes. Inside MULTI, one CONFIG SET cannot mix cluster settings and node settings. "
                 "`CONFIG SET from-config NAME` [returns to the configured value]"
                 "(configuration.md#changing-a-cluster-setting)."},
-    {.id = CommandId{195},
+    {.id = CommandId::kDbsize,
      .name = "dbsize",
      .arity = 1,
      .flags = kReadonly | kFast,

@@ -199,9 +199,10 @@ void ProxiedConnection::send_unfinished() {
 // Returns false if the request has to wait for the replies of earlier ones.
 bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
   const commands::Command& command = command_of(arguments);
-  const WriteSession::Kind kind = session_.kind_of(command, sent_, routed_);
-  if (!session_.admit(kind, queue_.size(), stream_.ahead > 0)) return false;
-  Request request = describe(command, arguments, raw.size(), kind == WriteSession::Kind::kLogged);
+  const WriteSession::Kind kind = session_.kind_of(command, arguments, sent_, routed_);
+  if (!session_.admit(command, kind, queue_.size(), stream_.ahead > 0)) return false;
+  const bool recorded = kind == WriteSession::Kind::kLogged || kind == WriteSession::Kind::kUndecided;
+  Request request = describe(command, arguments, raw.size(), recorded);
   if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
   std::string substitute;
   if (request.discards) {
@@ -398,7 +399,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   const ReplyMatcher::Verdict verdict =
       matcher_.take(answered_, *request.command, requests_.unanswered().substr(0, request.size), without_mark(reply));
   if (is_in_doubt(reply)) ++doubts_;
-  if (!matcher_.incomplete()) session_.answered(reply);
+  if (!matcher_.incomplete()) session_.answered(*request.command, reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || is_in_doubt(reply))) client_.close(CloseReason::kHiddenError);
   if (verdict.failed) sent_is_stale_ = true;

@@ -79,7 +79,7 @@ void ProxiedConnection::stop() {
 // and the watched keys, and gets all of them again.
 void ProxiedConnection::on_deferral() {
   ensure(stream_.ahead == 0 && !matcher_.incomplete(), "a request is deferred whole, and no incomplete one follows it");
-  session_.deferred();
+  session_.deferred(*queue_.front().command);
   queue_.clear();
   stream_.parser = resp::RequestParser::without_limits();
   stream_.held_back = false;

@@ -1,13 +1,19 @@
 #include "server/proxy/client/write_session.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
+#include <vector>
 
 #include "base/check.h"
+#include "server/commands/read_meter.h"
+#include "server/commands/scripts.h"
+#include "server/commands/streams.h"
 #include "server/proxy/client/request_kinds.h"
 #include "server/proxy_protocol/replies.h"
 #include "server/proxy_protocol/requests.h"
 #include "server/store/session_table.h"
+#include "server/store/slot.h"
 
 namespace redraft::proxy {
 namespace {
@@ -18,6 +24,16 @@ constexpr std::size_t kWindowWithoutBudget = 16;
 // Replies are confirmed together with the next write, or alone once they exceed this size.
 constexpr std::size_t kUnconfirmedBytesMax = store::SessionTable::kAllowance;
 constexpr std::size_t kBytesPerReply = 32;
+constexpr std::size_t kRepliesInFlightBytes = store::SessionTable::kSessionBudget * 3 / 4;
+constexpr std::size_t kLongReadsMax = 64;
+
+bool names_several_slots(const commands::Command& command, std::span<const std::string_view> arguments) {
+  if (command.find_keys == nullptr && command.range.last == command.range.first) return false;
+  std::vector<std::uint32_t> positions;
+  commands::find_key_positions(command, arguments, positions);
+  const auto slot_at = [arguments](std::uint32_t position) { return store::slot_of(arguments[position]); };
+  return std::ranges::adjacent_find(positions, std::not_equal_to(), slot_at) != positions.end();
+}
 
 }  // namespace
 
@@ -26,6 +42,7 @@ constexpr std::size_t kBytesPerReply = 32;
 void WriteSession::connected(const Dialect& leader) {
   offered_ = needs_begin_ = leader.has_sessions;
   leader_has_positions_ = leader.has_positions;
+  leader_measures_reads_ = leader.measures_reads;
   awaits_forwarding_ = awaits_forwarding_ && leader.has_positions;
 }
 
@@ -54,12 +71,16 @@ void WriteSession::on_step_reply(std::string_view reply) {
   leader_logs_publish_ = begun->logs_publish.value_or(false);
   ticket_ = begun->ticket != 0U ? begun->ticket : std::nullopt;
   active_ = term_ != 0 && offered_;
-  new_read_ = write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
+  new_read_ = write_ = sure_write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
 }
 
-void WriteSession::deferred() {
+void WriteSession::deferred(const commands::Command& oldest) {
   ensure(answered_ >= began_, "a session's requests are answered in order");
-  window_ = std::clamp<std::size_t>(answered_ - began_, kWindowMin, std::max(window_ / 2, kWindowMin));
+  window_ = std::max(std::clamp<std::size_t>(answered_ - began_, window_ / 16, window_ / 2), kWindowMin);
+  if (!oldest.is(commands::kWrite)) {
+    LongRead& read = long_reads_[oldest.id];
+    read.requests = read.requests_left = std::clamp<std::size_t>(4 * read.requests, 1, kLongReadsMax);
+  }
   renew();
 }
 
@@ -74,56 +95,90 @@ bool WriteSession::end() {
 
 // ---- Requests
 
-WriteSession::Kind WriteSession::kind_of(const commands::Command& command, const ConnectionState& state,
-                                         bool routed) const {
+WriteSession::Kind WriteSession::kind_of(const commands::Command& command, std::span<const std::string_view> arguments,
+                                         const ConnectionState& state, bool routed) const {
   using enum commands::CommandId;
   if (!active_) return Kind::kUnrecorded;
   if (state.in_transaction() && state.queues(command)) return Kind::kPredictable;
   if (commands::is_simple(command)) {
-    if (command.is(commands::kWrite)) return Kind::kLogged;
-    // A read of several shards is never logged. A leader of release 0.4.0 would log a read of any size.
-    const bool spans_shards = routed && command.range.last != command.range.first;
-    return spans_shards || !leader_defers_ ? Kind::kRepeatable : Kind::kRead;
+    return command.is(commands::kWrite) ? Kind::kLogged : kind_of_read(command, arguments, routed);
   }
-  if (command.id == kPfcount) return Kind::kLogged;  // it may store the count
+  if (commands::may_only_read(command)) return Kind::kUndecided;
   if (command.where == commands::Where::kForward) return leader_logs_publish_ ? Kind::kLogged : Kind::kUnrecorded;
-  if (command.id == kExec) return state.exec_writes() ? Kind::kLogged : Kind::kRepeatable;
+  if (command.id == kExec) {
+    if (state.exec_writes()) return state.transaction_has_script() ? Kind::kUndecided : Kind::kLogged;
+    return leader_measures_reads_ && !state.discards_exec() ? Kind::kRead : Kind::kRepeatable;
+  }
   if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
   // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.
   if (&command == &kUnknownCommand) return leader_renames_ ? Kind::kUnrecorded : Kind::kLogged;
-  if (is_repeatable(command) && command.id != kQuit) return Kind::kRepeatable;  // QUIT ends the session
+  if (is_repeatable(command) && command.id != kQuit) {  // QUIT ends the session
+    const bool may_be_logged = leader_measures_reads_ && commands::may_repeat_on_all_nodes(command) &&
+                               !(command.id == kXread && commands::xread_blocks(arguments));
+    return may_be_logged ? kind_of_read(command, arguments, routed) : Kind::kRepeatable;
+  }
   const bool is_logged = command.where == commands::Where::kLeader && !command.is(commands::kAdmin) &&
                          command.id != kMigrate && command.id != kFtCursorRead &&
                          !(routed && (command.categories & commands::kSearchCategory) != 0);
   return is_logged ? Kind::kLogged : Kind::kUnrecorded;
 }
 
+// A read of several shards is never logged. A leader of release 0.4.0 would log a read of any size.
+WriteSession::Kind WriteSession::kind_of_read(const commands::Command& command,
+                                              std::span<const std::string_view> arguments, bool routed) const {
+  const bool may_span_shards =
+      routed && (command.reach == commands::Reach::kKeyspace || names_several_slots(command, arguments));
+  return may_span_shards || !leader_defers_ ? Kind::kRepeatable : Kind::kRead;
+}
+
+// Waiting for replies costs less than the deferral that follows when they use up the session's budget.
+bool WriteSession::window_is_full(std::size_t in_flight) const {
+  if (!leader_defers_) return in_flight >= kWindowWithoutBudget;
+  return in_flight >= window_ || (in_flight >= kWindowMin && in_flight * mean_reply_bytes_ > kRepliesInFlightBytes);
+}
+
 // An unrecorded request is never in flight together with a logged one, whose outcome would say nothing about it.
-bool WriteSession::admit(Kind kind, std::size_t in_flight, bool is_begun) {
+bool WriteSession::admit(const commands::Command& command, Kind kind, std::size_t in_flight, bool is_begun) {
   if (!active_) return true;
   if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // the numbers may be those of an earlier session
   const std::uint64_t number = answered_ + in_flight + 1;
-  if (kind == Kind::kLogged) {
+  const auto long_read = kind == Kind::kPredictable ? long_reads_.end() : long_reads_.find(command.id);
+  const bool runs_alone = long_read != long_reads_.end() && long_read->second.requests_left > 0;
+  if (kind == Kind::kLogged || kind == Kind::kUndecided) {
     if (unrecoverable_ > answered_) return false;
     write_ = number;
-    if (in_flight >= (leader_defers_ ? window_ : kWindowWithoutBudget) || (paused_ && !is_begun)) return false;
+    if (kind == Kind::kLogged) sure_write_ = number;
+    if (window_is_full(in_flight) || (paused_ && !is_begun)) return false;
+    if (kind == Kind::kUndecided && !runs_alone) {
+      // A write that arrives later is not held back for the script, so it would be deferred unless the script is
+      // logged.
+      if (sent_write_ > answered_ && leader_measures_reads_) ++write_;
+      has_new_script_ = true;
+    }
     sent_write_ = number;
     bytes_since_write_ = 0;
-  } else if (kind == Kind::kRead && !is_begun) {
+  } else if (kind == Kind::kRead && !is_begun && !runs_alone) {
     new_read_ = number;
   } else if (kind != Kind::kPredictable) {
     if (kind == Kind::kUnrecorded && recorded_ > answered_) return false;
+    unrecoverable_ = number;
+  }
+  if (runs_alone) {
+    --long_read->second.requests_left;
     unrecoverable_ = number;
   }
   if (kind != Kind::kUnrecorded) recorded_ = number;
   return true;
 }
 
-void WriteSession::answered(std::string_view reply) {
+void WriteSession::answered(const commands::Command& command, std::string_view reply) {
   const bool may_be_stored = ++answered_ <= write_ || (!leader_defers_ && reply.starts_with('-'));
-  unconfirmed_bytes_ += kBytesPerReply + (may_be_stored ? reply.size() : 0);
+  const std::size_t stored_bytes = may_be_stored ? reply.size() : 0;
+  unconfirmed_bytes_ += kBytesPerReply + stored_bytes;
+  mean_reply_bytes_ = (15 * mean_reply_bytes_ + std::min(stored_bytes, kRepliesInFlightBytes)) / 16;
   bytes_since_write_ += reply.size();
   window_ = std::min(window_ + 1, kInFlightMax);
+  if (!long_reads_.empty() && answered_ < write_) long_reads_.erase(command.id);  // it was short this time
 }
 
 // Stored replies come before any long reply that is not stored, since the leader logs nothing after an unconfirmed one.
@@ -134,11 +189,15 @@ bool WriteSession::awaits_stored_reply() const {
 std::string WriteSession::take_preface(bool confirms_all) {
   if (!active_) return {};
   const std::uint64_t writes_until = std::exchange(prefaced_write_, write_) != write_ ? write_ : 0;
-  if (new_read_ > writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
-  const bool logs_reads = std::exchange(new_read_, 0) != 0 && writes_until != 0;
+  if (new_read_ >= writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
+  const bool logs_reads = (new_read_ != 0 || has_new_script_) && writes_until != 0;
+  new_read_ = 0;
+  has_new_script_ = false;
   if (!logs_reads && unconfirmed_bytes_ <= (confirms_all || writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
   unconfirmed_bytes_ = 0;
-  return protocol::encode(protocol::Seen{answered_, writes_until});
+  protocol::Seen seen{answered_, writes_until};
+  if (leader_measures_reads_) seen.sure_writes_until = sure_write_;
+  return protocol::encode(seen);
 }
 
 }  // namespace redraft::proxy

@@ -2,7 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,7 +23,8 @@ class WriteSession {
  public:
   enum class Kind : std::uint8_t {
     kLogged,       // it may write, and the session has its reply before a later write runs
-    kRead,         // a simple read, which the leader may log if it is told that a write follows
+    kUndecided,    // as kLogged, but it may only read, and is then logged only if a write follows
+    kRead,         // a read, which the leader may log if it is told that a write follows
     kPredictable,  // the reply is +OK or +QUEUED, unless the session has another
     kRepeatable,   // its reply cannot be recovered, but it can run again if no later write has run
     kUnrecorded,   // it has an effect of which the session knows nothing, or there is no session
@@ -46,8 +49,8 @@ class WriteSession {
   [[nodiscard]] bool active() const { return active_; }
   // Returns true if the leader may answer a request with -DEFERRED.
   [[nodiscard]] bool may_defer() const { return active_ && leader_defers_; }
-  // Call it for -DEFERRED. The session begins again, which confirms all replies.
-  void deferred();
+  // Call it for -DEFERRED, with the oldest unanswered request. The session begins again, which confirms all replies.
+  void deferred(const commands::Command& oldest);
   // Call it when the connection to the leader ends.
   void leave() { offered_ = active_ = needs_begin_ = false; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
@@ -57,11 +60,12 @@ class WriteSession {
 
   // ---- Requests
   // `state` is the connection's state before the request. `routed` is true with several shards.
-  [[nodiscard]] Kind kind_of(const commands::Command& command, const ConnectionState& state, bool routed) const;
+  [[nodiscard]] Kind kind_of(const commands::Command& command, std::span<const std::string_view> arguments,
+                             const ConnectionState& state, bool routed) const;
   // Returns false if the next request must wait for replies, and otherwise counts it as sent. `is_begun` is true if the
   // leader has the beginning of the request already, so that no preface can precede it.
-  [[nodiscard]] bool admit(Kind kind, std::size_t in_flight, bool is_begun);
-  void answered(std::string_view reply);
+  [[nodiscard]] bool admit(const commands::Command& command, Kind kind, std::size_t in_flight, bool is_begun);
+  void answered(const commands::Command& command, std::string_view reply);
   void pushed(std::string_view message) { bytes_since_write_ += message.size(); }
   // Returns what the leader must get before the requests that were admitted since the last call, or an empty string.
   // With `confirms_all`, it confirms even a few short replies.
@@ -78,6 +82,17 @@ class WriteSession {
   [[nodiscard]] bool awaits_stored_reply() const;
 
  private:
+  // A request of some command was deferred, perhaps as a read that is too long for the log. No write is announced after
+  // the command's next requests, so the leader runs them alone. Their number grows while it keeps being deferred.
+  struct LongRead {
+    std::size_t requests = 0;
+    std::size_t requests_left = 0;
+  };
+
+  [[nodiscard]] Kind kind_of_read(const commands::Command& command, std::span<const std::string_view> arguments,
+                                  bool routed) const;
+  [[nodiscard]] bool window_is_full(std::size_t in_flight) const;
+
   bool wanted_ = true;
   bool offered_ = false;
   bool active_ = false;
@@ -85,6 +100,7 @@ class WriteSession {
   bool leader_renames_ = false;
   bool leader_defers_ = false;
   bool leader_has_positions_ = false;
+  bool leader_measures_reads_ = false;
   bool leader_logs_publish_ = false;
   bool awaits_forwarding_ = false;
   bool paused_ = false;
@@ -96,12 +112,17 @@ class WriteSession {
   std::uint64_t began_ = 0;  // the last one before the session
   std::uint64_t answered_ = 0;
   std::uint64_t unrecoverable_ = 0;   // the newest whose reply the session would lack
-  std::uint64_t new_read_ = 0;        // the newest simple read since the last preface
-  std::uint64_t write_ = 0;           // the newest logged request
+  std::uint64_t new_read_ = 0;        // the newest read since the last preface
+  std::uint64_t write_ = 0;           // the newest logged request, or the one that is expected next
+  std::uint64_t sure_write_ = 0;      // the newest kLogged request
   std::uint64_t sent_write_ = 0;      // the same without one that is held back
   std::uint64_t prefaced_write_ = 0;  // `write_` at the last preface
   std::uint64_t recorded_ = 0;        // the newest that is not kUnrecorded
 
+  bool has_new_script_ = false;  // a kUndecided request was admitted since the last preface
+  std::map<commands::CommandId, LongRead> long_reads_;
+
+  std::size_t mean_reply_bytes_ = 0;   // a moving average; a reply that is not stored counts as empty
   std::size_t unconfirmed_bytes_ = 0;  // an estimate of what the leader holds until the next preface
   std::size_t bytes_since_write_ = 0;  // of the replies that have arrived since a logged request was sent
   // A write is held back while this many requests are in flight. The window shrinks when a request is deferred, so that

@@ -15,7 +15,8 @@ Dialect Dialect::of(std::string_view reply, const protocol::Attached& attached) 
           .restores_watches = attached.version >= protocol::Attached::kWithWatches,
           .marks_refusals = attached.version >= protocol::Attached::kOnLink,
           .marks_only_redirects = attached.version >= protocol::Attached::kMarksOnlyRedirects,
-          .has_positions = attached.version >= protocol::Attached::kWithPositions};
+          .has_positions = attached.version >= protocol::Attached::kWithPositions,
+          .measures_reads = attached.version >= protocol::Attached::kWithPositions};
 }
 
 // Older releases differ only by their text in a -CLUSTERDOWN about a slot, a shard or a whole group, which the next

@@ -17,6 +17,7 @@ struct Dialect {
   bool marks_refusals = false;        // since 0.5.0, on a link
   bool marks_only_redirects = false;  // after 0.5.0: a final -CLUSTERDOWN has no mark
   bool has_positions = false;         // after 0.5.0
+  bool measures_reads = false;        // after 0.5.0
 
   // Takes the reply with which a node has accepted a client.
   [[nodiscard]] static Dialect of(std::string_view reply, const protocol::Attached& attached);

@@ -94,9 +94,9 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
     run = {};
     return pass_stages(session, command, arguments);
   }
-  if (command->is(commands::kWrite) ||
-      (session.proxy.session != nullptr && proxy_sessions_.logs_read(session, *command, arguments))) {
-    return handlers_.writes.propose(session, command->id, *command, arguments);
+  if (command->is(commands::kWrite)) return handlers_.writes.propose(session, command->id, *command, arguments);
+  if (proxy_sessions_.logs_read(session, *command, arguments)) {
+    return handlers_.writes.propose_read(session, command->id, *command, arguments);
   }
   handlers_.reads.add_simple(session, *command, arguments);
   return true;
@@ -230,7 +230,12 @@ inline bool Dispatcher::pass_to_handler(Session& session, const Command& command
     if (commands::scans_index(command.id) && handlers_.searches.hold_queued(session, arguments)) return false;
     return handlers_.transactions.queue(session, command, arguments);
   }
-  if (command.where != commands::Where::kLeader) return handlers_.local.dispatch(session, command, arguments);
+  if (command.where != commands::Where::kLeader) {
+    // The reply to a subscriber's PING has another form.
+    const bool is_logged = !session.subscribed() && proxy_sessions_.logs_read(session, command, arguments);
+    return is_logged ? handlers_.writes.propose_read(session, command.id, command, arguments)
+                     : handlers_.local.dispatch(session, command, arguments);
+  }
   if (command.id == CommandId::kMigrate) return dispatch_migrate(session, command, arguments);
   if ((command.categories & commands::kSearchCategory) != 0) {
     return handlers_.searches.dispatch(session, command, arguments);
@@ -286,19 +291,18 @@ bool Dispatcher::dispatch_data(Session& session, const Command& command, Argumen
   };
   if (!group_.leading() && !answered_here()) return redirects_.redirect_or_hold(session, command, arguments);
   if (command.is(commands::kWrite) || (commands::changes_scripts(command) && !loads_here) ||
-      changes_count(session, command, arguments) || logs_read(session, command, arguments)) {
+      changes_count(session, command, arguments)) {
     return handlers_.writes.propose(session, command.id, command, arguments);
   }
   if (commands::is_script_call(command)) return handlers_.scripts.dispatch(session, command, arguments);
   // Requests after a read that may block stay unparsed until that read is answered.
-  if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) session.hold(Hold::kOrder);
+  if (command.id == CommandId::kXread && commands::xread_blocks(arguments)) {
+    session.hold(Hold::kOrder);
+  } else if (proxy_sessions_.logs_read(session, command, arguments)) {
+    return handlers_.writes.propose_read(session, command.id, command, arguments);
+  }
   handlers_.reads.add(session, command, arguments);
   return true;
-}
-
-bool Dispatcher::logs_read(const Session& session, const Command& command, Arguments arguments) const {
-  return session.proxy.session != nullptr && commands::is_simple(command) && session.idempotency_key.empty() &&
-         proxy_sessions_.logs_read(session, command, arguments);
 }
 
 // Returns true if PFCOUNT must be logged because it will update the key's cached cardinality. A pending write on the

@@ -71,7 +71,6 @@ class Dispatcher {
   Outcome dispatch_publish(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_client_once(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_data(Session& session, const commands::Command& command, Arguments arguments);
-  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const;
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_migrate(Session& session, const commands::Command& command, Arguments arguments);
 

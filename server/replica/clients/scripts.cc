@@ -52,7 +52,7 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
   }
   // Check maxmemory now, because a script that is tried as a read and turns out to write is proposed without another
   // check.
-  if (path == ScriptPath::kTry && group_.limits_memory()) {
+  if (path == ScriptPath::kTry && group_.limits_memory() && !writes_.logs_read(session, command, arguments)) {
     const Group::Admission admission =
         memory_.admit(session, command, arguments, commands::memory_demand(command, arguments));
     if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
@@ -64,6 +64,10 @@ bool Scripts::dispatch(Session& session, const Command& command, Arguments argum
 // the cache of every node before the client gets a reply, even if the script does not write.
 bool Scripts::dispatch_read(Session& session, const Command& command, Arguments arguments, bool tries) {
   const std::optional<std::string_view> body = script_to_replicate(group_, session, command, arguments);
+  if (writes_.logs_read(session, command, arguments)) {
+    if (body) replicate_script(group_, *body);
+    return writes_.propose_read(session, command.id, command, arguments);
+  }
   if (body && !session.pending.empty()) {  // only the oldest request can wait for a log entry
     session.hold(Hold::kOrder);
     return false;

@@ -4,12 +4,19 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/replica/state/session_marks.h"
 
 namespace redraft::replica {
 
 std::uint64_t Pipeline::add(SessionId writer, const CommandHeader& header, std::span<const std::string_view> arguments,
                             std::size_t size, std::uint64_t due_us) {
-  const std::uint64_t expected_ns = costs_.expected_ns(header.id);
+  // The budget of a measured read bounds its time, even if it is a script.
+  constexpr std::uint64_t kMeasuredRead_ns = 20'000;
+  std::uint64_t expected_ns = costs_.expected_ns(header.id);
+  if (expected_ns > kMeasuredRead_ns) {
+    CommandHeader marked = header;
+    if (take_mark(marked).is_measured) expected_ns = kMeasuredRead_ns;
+  }
   if (!has_room(size, expected_ns)) {
     full_bytes_ += open_.payload.size();
     full_.push_back(cut());

@@ -35,6 +35,7 @@ struct Applied {
   std::uint8_t level = 1;  // the entry's feature level (commands/feature_level.h)
   Once once = {};
   const commands::Command* command = nullptr;  // may be null even if the table has the command
+  bool is_measured = false;                    // a read that is deferred, after it has begun, if it is not short
 
   [[nodiscard]] Caller caller() const { return {node, header.connection, header.number}; }
 };

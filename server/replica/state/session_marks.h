@@ -17,10 +17,12 @@ struct SessionMark {
   bool resp3 = false;
   bool reply_is_local = false;  // only the client's own node can produce the reply
   bool may_defer = false;       // the proxy can send the request again; needs kSessionReplyBudget
+  bool is_measured = false;     // the request is a read, which is deferred unless it is short; needs kMeasuredReads
 
   static constexpr std::uint64_t kResp3 = 8;
   static constexpr std::uint64_t kReplyIsLocal = 16;
   static constexpr std::uint64_t kMayDefer = 32;
+  static constexpr std::uint64_t kIsMeasured = 64;
   static constexpr int kDistanceShift = 8;  // of the number of the request minus `confirmed`; 0 confirms nothing
   static constexpr int kTermShift = 32;
   static constexpr std::uint64_t kDistanceMax = (std::uint64_t{1} << (kTermShift - kDistanceShift)) - 1;
@@ -31,7 +33,8 @@ inline void add_mark(const SessionMark& mark, CommandHeader& header) {
   header.details[0] |= mark.term << SessionMark::kTermShift |
                        (distance <= SessionMark::kDistanceMax ? distance << SessionMark::kDistanceShift : 0) |
                        (mark.resp3 ? SessionMark::kResp3 : 0) | (mark.reply_is_local ? SessionMark::kReplyIsLocal : 0) |
-                       (mark.may_defer ? SessionMark::kMayDefer : 0);
+                       (mark.may_defer ? SessionMark::kMayDefer : 0) |
+                       (mark.is_measured ? SessionMark::kIsMeasured : 0);
 }
 
 // Removes the mark from a logged command and returns it. A fragment has none, but the command in it may.
@@ -44,7 +47,8 @@ inline void add_mark(const SessionMark& mark, CommandHeader& header) {
           .confirmed = distance == 0 ? 0 : header.number - distance,
           .resp3 = (bits & SessionMark::kResp3) != 0,
           .reply_is_local = (bits & SessionMark::kReplyIsLocal) != 0,
-          .may_defer = (bits & SessionMark::kMayDefer) != 0};
+          .may_defer = (bits & SessionMark::kMayDefer) != 0,
+          .is_measured = (bits & SessionMark::kIsMeasured) != 0};
 }
 
 // The first argument of a kProxySession command, whose header names the session's connection.

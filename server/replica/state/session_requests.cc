@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/short_reads.h"
 #include "server/commands/waiters.h"
 #include "server/proxy_protocol/refusals.h"
@@ -43,9 +44,9 @@ bool must_defer(store::Store& store, SessionTable::Session& session, const Appli
   ensure(!mark.may_defer || command.header.number > session.last, "a session's requests run in order, and once each");
   session.deferred = 0;
   if (!mark.may_defer || planted::is(planted::Bug::kRepliesWithoutBudget)) return false;
-  const bool fits =
-      store.session_table().has_budget_for(session) &&
-      (!is_read || commands::is_short_read(store, command.header.db, *command.command, command.arguments));
+  const bool fits = store.session_table().has_budget_for(session) &&
+                    (!is_read || mark.is_measured ||
+                     commands::is_short_read(store, command.header.db, *command.command, command.arguments));
   if (!fits) session.deferred = command.header.number;
   return !fits;
 }
@@ -63,8 +64,8 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   if (session == nullptr && planted::is(planted::Bug::kRequestAfterSessionEnd)) return execute(command, reply, ran);
   if (session == nullptr) return refuse_ended_session(reply, ran);
   if (command.header.id == commands::CommandId::kProxySession) return add_replies(table, *session, command.arguments);
-  ran.is_read =
-      command.command != nullptr && command.command->is(commands::kReadonly) && commands::is_simple(*command.command);
+  ran.is_read = mark.is_measured || (command.command != nullptr && command.command->is(commands::kReadonly) &&
+                                     commands::is_simple(*command.command));
   if (must_defer(*store_, *session, command, mark, ran.is_read)) {
     ran.refused = ran.is_deferred = true;
     ran.id = store::IdempotencyTable::read(command.once.id);
@@ -75,8 +76,15 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   const resp::Writer::Deferred start = reply.defer();
   ran.request = request;
   if (ran.is_read) store_->begin_read(command.clock_ms);
-  execute(command, reply, ran);
+  if (!mark.is_measured) {
+    execute(command, reply, ran);
+  } else if (!execute_if_short(command, reply, ran)) {
+    reply.rollback(start);
+    ran.refused = ran.is_deferred = true;
+    session->deferred = request.number;
+  }
   if (ran.is_read) static_cast<void>(store_->end_read());
+  if (ran.is_deferred) return;
   if (ran.waits) return table.block(request, mark.resp3);
   if (ran.is_misplaced) return;
   mark.reply_is_local && !ran.refused ? table.add(*session, request.number, SessionTable::kReplyLost)
@@ -84,6 +92,14 @@ void StateMachine::execute_in_session(const Applied& command, const SessionMark&
   if (ran.is_read || ran.refused) return;
   session->token = ran.earlier_index != 0 ? ran.earlier_index : token();
   if (command.header.id == commands::CommandId::kShardCommit) session->commit_token = token();
+}
+
+// Returns false if the client's node must run the read alone. Its reply is then incomplete.
+bool StateMachine::execute_if_short(const Applied& read, resp::Writer& reply, Ran& ran) {
+  if (store_->follows()) return false;  // a logged script would get -READONLY
+  commands::ReadMeter meter(breather_);
+  execute(read, reply, ran, &meter);
+  return !meter.is_long();
 }
 
 // A blocked command of the session must not be served after the proxy was told that it has not run.

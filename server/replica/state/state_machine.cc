@@ -15,6 +15,7 @@
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/migrate.h"
 #include "server/commands/populate.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/replicated.h"
 #include "server/commands/scripts.h"
 #include "server/commands/search/access.h"
@@ -153,7 +154,8 @@ void StateMachine::apply_commands(const Payload& payload, std::span<const SkipDe
                           payload.header.clock_ms,
                           payload.header.feature_level,
                           once,
-                          once.id.empty() ? decoded->command : nullptr};
+                          once.id.empty() ? decoded->command : nullptr,
+                          mark.is_measured};
     Ran ran;
     resp::Writer& reply = replies_.open(command);
     if (!skips.empty() && skips[skips_done].place.position == applied_commands_) [[unlikely]] {
@@ -184,20 +186,21 @@ void StateMachine::serve_expired(const Payload& payload) {
   replies_.close(clock, {});
 }
 
-commands::Context StateMachine::context(resp::Writer& reply, Random& random) {
-  commands::Context context{*store_, replies_, breather_, reply, random};
+commands::Context StateMachine::context(resp::Writer& reply, Random& random, commands::ReadMeter* meter) {
+  commands::Context context{*store_, replies_, meter != nullptr ? *meter : breather_, reply, random};
+  context.meter = meter;
   context.index = applied_.value;
   context.budget = &memory_budget_;
   context.level = applied_level();  // so that a read-only script behaves like the logged scripts that stored the data
   return context;
 }
 
-void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran) {
+void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran, commands::ReadMeter* meter) {
   if (!command.once.id.empty()) return execute_once(command, reply, ran);
   record_->name_command(command.header.id);
   if (skipped_.may_refuse(command.clock_ms) && refuse_skipped(command, reply, ran)) return;
   Random random(command.seed);
-  commands::Context context = this->context(reply, random);
+  commands::Context context = this->context(reply, random, meter);
   context.arguments = command.arguments;
   context.db = command.header.db;
   context.clock_ms = command.clock_ms;
@@ -292,7 +295,7 @@ void StateMachine::execute(const Applied& command, resp::Writer& reply, Ran& ran
         }
         if (context.sees_all_shards && shard_entries_.run_proxied_scripts(context, command.header.id, ran)) break;
       }
-      if (memory_budget_.overdrawn()) [[unlikely]] {
+      if (memory_budget_.overdrawn() && meter == nullptr) [[unlikely]] {
         return run_overdrawn(context, command.header.id, ran);
       }
       run_unchecked(context, command.header.id, ran);
@@ -309,7 +312,7 @@ void StateMachine::run_unchecked(commands::Context& context, CommandId id, Ran& 
 void StateMachine::execute_for_client(commands::Context& context, CommandId id, Ran& ran) {
   context.command = commands::find_command(id);
   const bool publishes = id == CommandId::kPublish || id == CommandId::kSpublish;
-  ensure(context.command != nullptr && (context.command->handler != nullptr || publishes),
+  ensure(context.command != nullptr && (context.command->handler != nullptr || publishes || context.meter != nullptr),
          "every command in the log is known to every node that applies it");
   if (is_read_only(*context.command)) {
     ran.refused = true;
@@ -323,6 +326,7 @@ void StateMachine::execute_for_client(commands::Context& context, CommandId id, 
     }
   }
   if (publishes) return publish(context, *context.command, context.arguments);
+  if (context.command->handler == nullptr) return run_on_any_node(*context.command, context.arguments, context.reply);
   if (!commands::is_open_ended(*context.command) && !commands::may_return_values(*context.command, context.arguments) &&
       !memory_budget_.refunds_ordinary_writes()) {
     commands::execute(context);

@@ -82,7 +82,7 @@ class StateMachine {
   Effects& apply(const raft::Entry& entry, const Payload* payload, std::span<const SkipDecision> skips = {});
 
   // Returns a context for running a read against the state as currently applied.
-  [[nodiscard]] commands::Context context(resp::Writer& reply, Random& random);
+  [[nodiscard]] commands::Context context(resp::Writer& reply, Random& random, commands::ReadMeter* meter = nullptr);
   // Runs EXEC. Afterwards `context.db` is the database that the transaction left selected. Returns false if the
   // transaction was undone.
   bool run_transaction(commands::Context& context);
@@ -154,13 +154,15 @@ class StateMachine {
   void confirm_skip(const commands::Context& context);
   void poison(commands::Context& context, Arguments arguments);
   void serve_expired(const Payload& payload);
-  void execute(const Applied& command, resp::Writer& reply, Ran& ran);
+  void execute(const Applied& command, resp::Writer& reply, Ran& ran, commands::ReadMeter* meter = nullptr);
   [[nodiscard]] std::uint64_t wall_ms() const;
   [[nodiscard]] store::IdempotencyTable::Policy id_policy() const;
   void execute_once(const Applied& command, resp::Writer& reply, Ran& ran);
   void execute_in_session(const Applied& command, const SessionMark& mark, resp::Writer& reply, Ran& ran);
   void end_session(commands::Context& context);
+  [[nodiscard]] bool execute_if_short(const Applied& read, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
+  void run_on_any_node(const commands::Command& command, Arguments arguments, resp::Writer& reply);
   bool run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
   [[nodiscard]] std::string rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments,

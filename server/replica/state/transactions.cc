@@ -210,10 +210,7 @@ void StateMachine::run_permitted_command(commands::Context& context, std::uint64
   const Arguments arguments = context.arguments;
   if (command.id == CommandId::kClientOnce) return context.reply.ok();
   // The replies may become replicated state, so every node answers PING and ECHO, and not only the client's.
-  if (command.reach == commands::Reach::kAnyShard) {
-    if (arguments.size() > 2) return context.reply.error("ERR wrong number of arguments for 'ping' command");
-    return arguments.size() == 2 ? context.reply.bulk(arguments[1]) : context.reply.simple("PONG");
-  }
+  if (command.reach == commands::Reach::kAnyShard) return run_on_any_node(command, arguments, context.reply);
   if (command.id == CommandId::kSelect) {
     context.db = select_queued(*store_, arguments, context.reply, context.db);
     return;
@@ -222,6 +219,18 @@ void StateMachine::run_permitted_command(commands::Context& context, std::uint64
   const std::size_t begin = context.reply.size();
   run_queued(context, command, arguments, bytes_max);
   legacy_bound_reply(context, 0, begin, start);
+}
+
+// Answers PING, ECHO or TIME with a reply that has the same nominal size on every node.
+void StateMachine::run_on_any_node(const Command& command, Arguments arguments, resp::Writer& reply) {
+  if (command.id == CommandId::kTime) {
+    std::string digits_of_this_node;
+    resp::Writer uncounted(digits_of_this_node, reply.protocol());
+    replies_.run_on_node(command, arguments, uncounted);
+    return reply.append(digits_of_this_node);
+  }
+  if (arguments.size() > 2) return reply.error("ERR wrong number of arguments for 'ping' command");
+  arguments.size() == 2 ? reply.bulk(arguments[1]) : reply.simple("PONG");
 }
 
 std::uint64_t StateMachine::transaction_memory_max(const commands::Context& context) const {
@@ -352,6 +361,9 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
 void StateMachine::run_queued(commands::Context& context, const Command& command, Arguments arguments,
                               std::uint64_t bytes_max) {
   if (command.where == commands::Where::kForward) return publish(context, command, arguments);
+  if (command.id == CommandId::kTime && context.has(Feature::kMeasuredReads)) {
+    return run_on_any_node(command, arguments, context.reply);
+  }
   if (is_node_local(command)) {
     replies_.run_on_node(command, arguments, context.reply);
     return;

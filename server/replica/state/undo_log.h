@@ -37,7 +37,8 @@ bool run_undoably(commands::Context& context, bool is_transaction, const std::fu
 
 // Returns true if a script, or a transaction that the server may end, must be run by `run_undoably`.
 [[nodiscard]] inline bool needs_undo_log(const commands::Context& context) {
-  return context.applying && context.has(Feature::kAtomicScripts) && context.store.journal() == nullptr;
+  return context.applying && context.meter == nullptr && context.has(Feature::kAtomicScripts) &&
+         context.store.journal() == nullptr;
 }
 
 // Returns true for a command that may change its connection, the users or the settings. No UndoLog can reverse that.

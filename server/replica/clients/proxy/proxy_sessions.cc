@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/commands/read_meter.h"
+#include "server/commands/scripts.h"
 #include "server/commands/short_reads.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/session_marks.h"
@@ -20,6 +22,15 @@ namespace {
 
 // No client waits for the end of a session or for a confirmation, so they share entries with other commands.
 constexpr std::uint64_t kSessionChangeDelay_us = 100'000;
+
+// Every node would run a logged script, so one that has only read so far is logged only if a write is likely to follow.
+// The proxy cannot tell whether a later script writes, but it probably does if the connection has just written.
+bool precedes_likely_write(const Session& session) {
+  constexpr std::uint64_t kRecentRequests = 256;
+  const std::uint64_t last_write = session.proxy.link->last_write;
+  return session.command_number < session.proxy.session->sure_writes_until ||
+         (last_write != 0 && session.command_number <= last_write + kRecentRequests);
+}
 
 }  // namespace
 
@@ -53,7 +64,7 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
     return !session.on_standalone_link() || proxied_.proofs().ticket_for(session, key) == ticket;
   };
   if (const auto seen = parse<protocol::Seen>(arguments)) {
-    if (session.proxy.session != nullptr) confirm(session, seen->confirmed, seen->writes_until);
+    if (session.proxy.session != nullptr) confirm(session, *seen);
   } else if (parse<protocol::EndSession>(arguments)) {
     return end(session);
   } else if (!session.pending.empty()) {
@@ -130,15 +141,17 @@ void ProxySessions::begin(Session& session, const protocol::BeginSession& reques
   session.proxy.link->wants_session = wanted != 0;
   const bool is_current = group_.leading() && previous == Key{group_.raft()->term().value, key.connection};
   if (previous.term != 0 && !is_current) endings_.push_back({previous, true});
-  if (session.proxy.session != nullptr) confirm(session, session.command_number, 0);
+  if (session.proxy.session != nullptr) confirm(session, {.confirmed = session.command_number});
   session.proxy.session.reset();
   const bool may_defer = wanted == protocol::BeginSession::kWithDeferral;
   if (key.term != 0) {
-    session.proxy.session = std::make_unique<ProxySession>(ProxySession{.term = key.term,
-                                                                        .may_defer = may_defer,
-                                                                        .logs_publish = logs_publish,
-                                                                        .confirmed = session.command_number,
-                                                                        .recoverable = session.command_number});
+    session.proxy.session =
+        std::make_unique<ProxySession>(ProxySession{.term = key.term,
+                                                    .may_defer = may_defer,
+                                                    .logs_publish = logs_publish,
+                                                    .resends_long_reads = request.awaits_forwarding.has_value(),
+                                                    .confirmed = session.command_number,
+                                                    .recoverable = session.command_number});
   }
   protocol::SessionBegun begun{.term = key.term,
                                .connection = key.connection,
@@ -154,10 +167,11 @@ void ProxySessions::begin(Session& session, const protocol::BeginSession& reques
   output_.report(session);
 }
 
-void ProxySessions::confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until) {
+void ProxySessions::confirm(Session& session, const protocol::Seen& seen) {
   ProxySession& own = *session.proxy.session;
-  own.confirmed = std::max(own.confirmed, std::min(confirmed, session.command_number));
-  own.writes_until = writes_until;
+  own.confirmed = std::max(own.confirmed, std::min(seen.confirmed, session.command_number));
+  own.writes_until = seen.writes_until;
+  own.sure_writes_until = seen.sure_writes_until.value_or(0);
   if (group_.leading() && group_.takes_writes()) log_confirmation(session);
 }
 
@@ -175,13 +189,25 @@ void ProxySessions::log_confirmation(Session& session) {
 }
 
 // The write after a read that is not logged is deferred, until the proxy has confirmed the read's reply.
-bool ProxySessions::logs_read(const Session& session, const commands::Command& command, Arguments arguments) const {
+bool ProxySessions::may_log_read(const Session& session, const commands::Command& command, Arguments arguments) const {
+  using commands::CommandId;
   const ProxySession& own = *session.proxy.session;
-  if (session.command_number > own.writes_until || !own.may_defer) return false;
-  return group_.supports(Feature::kSessionReplyBudget) && session.tracking == nullptr &&
-         !session.options.import_source && group_.takes_writes() && !state_.disputed() &&
-         !group_.poison().reads().is_watchful() && !own.needs_confirmation_before(session.command_number) &&
-         commands::is_short_read(*state_.store(), session.db, command, arguments);
+  if (!own.may_defer || own.needs_confirmation_before(session.command_number) || !session.idempotency_key.empty() ||
+      session.options.import_source || !group_.leading() || !group_.takes_writes() || state_.disputed() ||
+      group_.poison().reads().is_watchful()) {
+    return false;
+  }
+  if (!measures_reads(session)) {
+    return group_.supports(Feature::kSessionReplyBudget) && commands::is_simple(command) &&
+           session.tracking == nullptr && commands::is_short_read(*state_.store(), session.db, command, arguments);
+  }
+  const bool is_exec = command.id == CommandId::kExec;
+  if (is_exec ? session.transaction.needs_one_node : !commands::may_repeat_on_all_nodes(command)) return false;
+  const bool may_write = is_exec ? session.transaction.calls_script : commands::may_only_read(command);
+  // A script's flags may demand an error while memory is full, which only the leader knows.
+  if (may_write && (!precedes_likely_write(session) || group_.lacks_memory())) return false;
+  if (session.proxy.sharded && command.reach == commands::Reach::kKeyspace) return false;
+  return !state_.store()->follows() && encoded_size({}, arguments) <= commands::ReadMeter::kBytes;
 }
 
 // After a failover, a proxy sends a PUBLISH again only if it was a write of the session. It must therefore learn when
@@ -201,7 +227,7 @@ ProxySessions::Publish ProxySessions::admit_publish(Session& session) {
   return Publish::kDeferred;
 }
 
-void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer) {
+void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer, bool is_measured) {
   ProxySession& own = *session.proxy.session;
   ensure(!session.proxy.link->awaits_retry, "no request is logged after a deferred one");
   own.note_recoverable(header.number);
@@ -210,7 +236,8 @@ void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer
             .confirmed = own.confirmed,
             .resp3 = session.writer().resp3(),
             .reply_is_local = header.number == session.command_number && session.transaction.has_local_reply,
-            .may_defer = may_defer && own.may_defer && group_.supports(Feature::kSessionReplyBudget)},
+            .may_defer = may_defer && own.may_defer && group_.supports(Feature::kSessionReplyBudget),
+            .is_measured = is_measured},
            header);
 }
 

@@ -37,13 +37,22 @@ class ProxySessions {
   enum class Publish : std::uint8_t { kRelayed, kLogged, kHeld, kDeferred };
   [[nodiscard]] Publish admit_publish(Session& session);
 
+  // Returns true if the request that is being dispatched goes through the log although it is not known to write,
+  // because a write follows it. For EXEC, `arguments` are those that would be logged.
+  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const {
+    const ProxySession* const own = session.proxy.session.get();
+    return own != nullptr && session.command_number < own->writes_until && may_log_read(session, command, arguments);
+  }
+
   // The next three functions require that the connection has a session.
   //
-  // Returns true if the simple read that is being dispatched goes through the log, because a write follows it.
-  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const;
+  // Returns true if logged reads are measured. Otherwise only those are logged that are known to be short.
+  [[nodiscard]] bool measures_reads(const Session& session) const {
+    return session.proxy.session->resends_long_reads && group_.supports(Feature::kMeasuredReads);
+  }
   // Adds the session's mark to the header of a command that is about to be logged. `may_defer` is false if the proxy or
   // this node could not repeat the command.
-  void mark(Session& session, CommandHeader& header, bool may_defer);
+  void mark(Session& session, CommandHeader& header, bool may_defer, bool is_measured = false);
   // Writes -DEFERRED as the reply to the oldest unanswered request, and withdraws all later requests.
   void defer(Session& session);
 
@@ -71,7 +80,8 @@ class ProxySessions {
   [[nodiscard]] static bool end(Session& session);
   void retry(Session& session);
   void uncount(const commands::Command& command);
-  void confirm(Session& session, std::uint64_t confirmed, std::uint64_t writes_until);
+  void confirm(Session& session, const protocol::Seen& seen);
+  [[nodiscard]] bool may_log_read(const Session& session, const commands::Command& command, Arguments arguments) const;
   void log_confirmation(Session& session);
   void ask(Session& session, const Key& key, std::uint64_t confirmed);
   [[nodiscard]] bool answer(Session& session, const Question& question);

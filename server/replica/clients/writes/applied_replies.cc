@@ -55,6 +55,7 @@ AppliedReplies::AppliedReplies(const ClientServices& services, RunningCommand& r
       state_(services.state),
       statistics_(services.statistics),
       self_(services.self),
+      now_(services.now),
       sessions_(services.sessions),
       output_(services.output),
       running_(running),
@@ -101,6 +102,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
   }
   pushes_.begin_command();
   state_.store()->access_clock().set_touching(serving_.session == nullptr || !serving_.session->options.no_touch);
+  if (command.is_measured && monitors_.any()) serving_.lines.emplace(monitors_);
   if (serving_.session == nullptr) {
     running_.session = 0;
     const Command* const shown = monitors_.any() ? commands::find_command(command.header.id) : nullptr;
@@ -108,6 +110,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
     serving_.discard.set_protocol(resp::Writer::Protocol::kResp2);
     return serving_.discard;
   }
+  if (command.is_measured) output_.inner_runs().begin_read();
   running_.session = serving_.session->id();
   running_.caching = serving_.session->pending.front().caching;
   serving_.begin = serving_.session->output().size();
@@ -142,7 +145,7 @@ resp::Writer& AppliedReplies::open(const Applied& command) {
 void AppliedReplies::close(const Applied& command, const Ran& ran) {
   if (commands::Effects* const effects = redis_replicas_.effects()) effects->flush();
   if (ran.id) idempotency_.applied(*ran.id);
-  if (ran.is_read) count_keyspace_lookups();
+  if (ran.is_read || command.is_measured) end_read(command, ran);
   if (serving_.session == nullptr) {
     serving_.discard.omits() ? serving_.discard.rollback(serving_.empty) : serving_.unread.clear();
     if (serving_.unread.capacity() > kUnreadKept) serving_.unread.shrink_to_fit();
@@ -191,13 +194,23 @@ void AppliedReplies::close_deferred(Session& session) {
   reply_order_.answered_write(session, session.writes.last_index);
 }
 
-// Only the client's own node counts the hits and misses of a logged read.
-void AppliedReplies::count_keyspace_lookups() {
+// Only the client's own node counts and tracks a logged read. A deferred one leaves no trace.
+void AppliedReplies::end_read(const Applied& command, const Ran& ran) {
+  if (serving_.lines) {
+    serving_.lines->end();
+    if (!ran.is_deferred) serving_.lines->show();
+    serving_.lines.reset();
+  }
   const std::uint64_t hits = state_.store()->take_read_hits();
   const std::uint64_t misses = state_.store()->take_read_misses();
   if (serving_.session == nullptr) return;
+  Session& session = *serving_.session;
+  if (command.is_measured) output_.inner_runs().end_read(session, !ran.is_deferred, now_.wall_ms);
+  if (ran.is_deferred) return;
   statistics_.keyspace_hits += hits;
   statistics_.keyspace_misses += misses;
+  if (session.tracking == nullptr || ran.refused) return;
+  events_.remember_read(session, *session.pending.front().command, command.arguments, running_.caching);
 }
 
 void AppliedReplies::queued_ran(const commands::Context& transaction, const Command& command, Arguments arguments,

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -57,10 +58,11 @@ class AppliedReplies {
     std::string unread;                   // buffer for replies that no client reads
     resp::Writer discard{unread, resp::Writer::Protocol::kResp2};
     resp::Writer::Deferred empty = discard.defer();
+    std::optional<Monitors::Held> lines;  // of a measured read, which may be deferred and run again
   };
 
   void record_execution(Session& session, const commands::Command& sent_as, const Applied& command, const Ran& ran);
-  void count_keyspace_lookups();
+  void end_read(const Applied& command, const Ran& ran);
   void close_deferred(Session& session);
 
   Host& host_;
@@ -68,6 +70,7 @@ class AppliedReplies {
   StateMachine& state_;
   Statistics& statistics_;
   const Self& self_;
+  const Time& now_;
   Sessions& sessions_;
   ClientOutput& output_;
   RunningCommand& running_;

@@ -9,6 +9,7 @@
 #include "base/planted.h"
 #include "resp/number.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/read_meter.h"
 #include "server/commands/scripts.h"
 #include "server/replica/clients/administration.h"
 #include "server/replica/clients/writes/request_encoding.h"
@@ -179,6 +180,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   const bool about_connection = command.where == commands::Where::kLocal && command.id != CommandId::kPing &&
                                 (command.categories & (commands::kConnection | commands::kPubsubCategory)) != 0;
   transaction.changes_session = transaction.changes_session || about_connection;
+  transaction.needs_one_node = transaction.needs_one_node || !commands::may_repeat_on_all_nodes(command);
   transaction.subscribes = transaction.subscribes || command.has(commands::kSubscribes);
   transaction.data = transaction.data || command.where != commands::Where::kLocal;
   transaction.local =
@@ -228,6 +230,8 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
     if (transaction.scripts) group_.make_room();
     const std::size_t count = transaction.scripts && group_.lacks_memory() ? 4 : 3;
     if (!writes_.propose(session, CommandId::kTransaction, command, std::span(arguments).first(count))) return false;
+  } else if (const Arguments read = std::span(arguments).first(3); writes_.logs_read(session, command, read)) {
+    if (!writes_.propose_read(session, CommandId::kTransaction, command, read)) return false;
   } else if (transaction.new_script && !session.pending.empty()) {  // only the oldest request can wait for a log entry
     session.hold(Hold::kOrder);
     return false;

@@ -118,7 +118,8 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
   return std::nullopt;
 }
 
-bool Writes::propose(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit) {
+bool Writes::log(Session& session, CommandId id, const Command& command, Arguments arguments, Arguments commit,
+                 bool is_measured) {
   // Wait if an earlier script may still turn into a write, an earlier search may need several slices, or the pending
   // requests are too many or may have large replies.
   if (session.traffic.commands() < kFewRequests) guess_reply(*state_.store(), session, command, arguments);
@@ -149,9 +150,10 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     return false;
   }
   commands::MemoryDemand demand;
-  if (group_.limits_memory() || id == CommandId::kTransaction || commands::is_open_ended(command) ||
-      !Pipeline::fits(size) || session.pending.size() != session.writes.pending ||
-      commands::may_return_values(command, arguments)) {
+  // The budgets of the read and of its session bound the memory of a measured read.
+  if (!is_measured && (group_.limits_memory() || id == CommandId::kTransaction || commands::is_open_ended(command) ||
+                       !Pipeline::fits(size) || session.pending.size() != session.writes.pending ||
+                       commands::may_return_values(command, arguments))) {
     if (const std::optional<bool> consumed = check_memory(session, command, arguments, size, !commit.empty(), demand))
       return *consumed;
   }
@@ -168,7 +170,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     // A proxy does not keep a long transaction, and other shards hold locks for a commit.
     const bool may_defer = commit.empty() && (id != CommandId::kTransaction || Pipeline::fits(size));
     size -= varint_size(header.details[0]);
-    proxy_sessions_.mark(session, header, may_defer);
+    proxy_sessions_.mark(session, header, may_defer, is_measured);
     size += varint_size(header.details[0]);
   }
   std::vector<std::string_view> with_id;
@@ -178,7 +180,7 @@ bool Writes::propose(Session& session, CommandId id, const Command& command, Arg
     idempotency_.proposed(session.idempotency_key.id());
   }
   if (pending.has_id || !commit.empty()) size = encoded_size(header, arguments);
-  pending.may_wait = commit.empty() && command.is(commands::kBlocking) &&
+  pending.may_wait = commit.empty() && !is_measured && command.is(commands::kBlocking) &&
                      (command.id != CommandId::kXreadgroup || commands::xread_blocks(arguments));
   if (pending.may_wait) {
     // Keep the arguments, so that the command can be logged again and block again if its entry's term ends.
@@ -229,6 +231,7 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
     session.writer().error(Idempotency::kIdRefusedError);
     return true;
   }
+  if (session.proxy.link != nullptr) session.proxy.link->last_write = head.number;
   if (session.proxy.session != nullptr && session.proxy.session->needs_confirmation_before(head.number)) {
     proxy_sessions_.defer(session);
     return true;

@@ -29,7 +29,17 @@ class Writes {
   // logged, which differs from `command` for EXEC and for some EVALSHA.
   // For a cross-shard command, `commit` has the arguments of the kShardCommit that is logged in its place.
   bool propose(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments,
-               Arguments commit = {});
+               Arguments commit = {}) {
+    if (session.proxy.link != nullptr) session.proxy.link->last_write = session.command_number;
+    return log(session, id, command, arguments, commit, /*is_measured=*/false);
+  }
+  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const {
+    return proxy_sessions_.logs_read(session, command, arguments);
+  }
+  // Like `propose`, for a request for which `logs_read` is true.
+  bool propose_read(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments) {
+    return log(session, id, command, arguments, {}, proxy_sessions_.measures_reads(session));
+  }
   // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
   // request was answered with an error instead.
   bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
@@ -40,6 +50,8 @@ class Writes {
   [[nodiscard]] MemoryAdmission& memory() { return memory_; }
 
  private:
+  bool log(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments,
+           Arguments commit, bool is_measured);
   std::optional<bool> check_memory(Session& session, const commands::Command& command, Arguments arguments,
                                    std::size_t size, bool is_commit, commands::MemoryDemand& demand);
 
