@@ -117,13 +117,14 @@ XDEL stream {i}-1; XDELEX stream IDS 1 {i}-1; XTRIM stream MINID {i}; XSETID str
 XCFGSET stream IDMP-DURATION 100; XIDMPRECORD stream producer id 4000-1; XGROUP SETID stream group 0
 XGROUP CREATE stream new 0, XGROUP DESTROY stream new; XGROUP CREATECONSUMER stream group {i}
 XGROUP DELCONSUMER stream group {i}
-ARSET array 9 x; ARMSET array 9 x; ARSEEK array 9; ARINSERT array x; ARRING ring 9 x; ARDEL array 9; ARDELRANGE array 1 9
+ARSET array 9 x; ARMSET array 9 x; ARSEEK array 9; ARINSERT array x; ARRING ring 9 x; ARDEL array 9
+ARDELRANGE array 1 9
 BF.ADD filter {i}; BF.MADD filter {i}; BF.INSERT filter ITEMS {i}; DEL out, BF.RESERVE out 0.01 1000
 DEL out, BF.LOADCHUNK out 1 {chunk}
 JSON.SET json $.n 1; JSON.MSET json $.n 1; JSON.MERGE json $.n 1; JSON.NUMINCRBY json $.n 1; JSON.NUMMULTBY json $.n 1
 JSON.TOGGLE json $.b; JSON.STRAPPEND json $.s "a"; JSON.ARRAPPEND json $.list 1; JSON.ARRINSERT json $.few.a 0 1
-JSON.ARRPOP json $.list; JSON.ARRTRIM json $.few.a 1 -1; JSON.CLEAR json $.few; JSON.DEL json $.b; JSON.FORGET json $.b
-FLUSHDB; FLUSHALL
+JSON.ARRPOP json $.list; JSON.ARRTRIM json $.few.a 1 -1; JSON.CLEAR json $.few; JSON.DEL json $.b
+JSON.FORGET json $.b; FLUSHDB; FLUSHALL
 """
 
 

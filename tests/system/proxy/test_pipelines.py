@@ -59,7 +59,8 @@ class OneCluster(PipelineTest):
                 yield from leaves(info[9]) if info[9] else [(info[0].decode(), info[2])]
         excused = " ".join(MAY_SPLIT.values()).split()
         families = tuple(name for name in excused if name.endswith(("|", ".")))
-        used = {"|".join(words[:length]).lower() for case in parse(READS + WRITES) for words in case for length in (1, 2)}
+        used = {"|".join(words[:length]).lower() for case in parse(READS + WRITES) for words in case
+                for length in (1, 2)}
         names = [name for name, flags in leaves(self.client.ask("COMMAND"))
                  if b"admin" not in flags and not name.endswith("|help")]
         self.assertGreater(len(names), 300)
@@ -149,16 +150,18 @@ class Generated(PipelineTest):
 
     @staticmethod
     def step(rng, tag):
-        count, text, items, board, events = (f"{{{tag}}}{name}" for name in ("count", "text", "items", "board", "events"))
+        count, text, items, board, events = (f"{{{tag}}}{name}" for name in "count text items board events".split())
         number = rng.randrange(1 << 20)
         maybe_write = "if ARGV[1] == '0' then redis.call('INCR', KEYS[1]) end return redis.call('GET', KEYS[1])"
         reads = [("GET", count), ("MGET", count, text), ("GETRANGE", text, -9, -1), ("LRANGE", items, -3, -1),
-                 ("ZREVRANGE", board, 0, 9, "WITHSCORES"), ("ZUNION", 1, board), ("XREVRANGE", events, "+", "-", "COUNT", 2),
-                 ("ECHO", number), ("PING",), ("EVAL_RO", "return redis.call('LLEN', KEYS[1])", 1, items),
+                 ("ZREVRANGE", board, 0, 9, "WITHSCORES"), ("ZUNION", 1, board), ("ECHO", number), ("PING",),
+                 ("XREVRANGE", events, "+", "-", "COUNT", 2),
+                 ("EVAL_RO", "return redis.call('LLEN', KEYS[1])", 1, items),
                  ("EVAL", f"return redis.call('GET', KEYS[1]) -- {number % 5}", 1, count)]
         long_reads = [("LRANGE", items, 0, -1), ("EVAL", LONG_SCRIPT, 1, count), ("LPOS", items, "none"), ("GET", text)]
-        writes = [("INCR", count), ("RPUSH", items, *[number] * rng.choice((1, 1, 300))), ("ZADD", board, number, number % 99),
-                  ("LTRIM", items, -rng.choice((10, 2000, 9000)), -1), ("XADD", events, "MAXLEN", 9, "1-*", "n", number),
+        writes = [("INCR", count), ("RPUSH", items, *[number] * rng.choice((1, 1, 300))),
+                  ("ZADD", board, number, number % 99), ("LTRIM", items, -rng.choice((10, 2000, 9000)), -1),
+                  ("XADD", events, "MAXLEN", 9, "1-*", "n", number),
                   ("SET", text, str(number) * rng.choice((1, 1, 1, 3000, 3000, 40_000))),
                   ("EVAL", f"{maybe_write} -- {tag} {number % 20}", 1, count, number % 3)]
 
