@@ -133,17 +133,36 @@ def types_of_data(effort: Effort) -> Blocks:
 
 def proxy(effort: Effort) -> Blocks:
     results = list(benchmark("proxy").rates(effort.rounds(7), 50 if effort.smoke else 1))
-    rows = [(one.title, one.pipeline, rounded(one.per_second),
-             *(f"{value:.2f}" for value in (one.to_main_port, one.to_redis, one.cpu_to_redis))) for one in results]
+    rows = [(one.title, one.pipeline, rounded(one.per_second), f"{one.to_redis:.2f}", f"{one.cpu_to_redis:.2f}")
+            for one in results]
     facts = describe_setup()
-    summary = table(("Rate relative to Redis", "Proxy port of a follower", "Main port of the leader"),
+    summary = table(("Command", "Rate relative to Redis"),
                     [(one.title + (f" in pipelines of {one.pipeline}" if one.pipeline > 1 else ""),
-                      f"{one.to_redis:.2f}", f"{one.main_port_to_redis:.2f}") for one in results[:4]])
-    return {"proxy": table(("Command", "Pipeline", "Per second", "Relative to the main port", "Relative to Redis",
+                      f"{one.to_redis:.2f}") for one in results[:4]])
+    return {"proxy": table(("Command", "Pipeline", "Per second", "Relative to Redis",
                             "Leader's CPU time relative to Redis"), rows),
             "throughput summary": paragraph(
-                f"Three nodes and 50 clients share {facts['Cores']} cores here, and are compared with one "
-                f"{facts['Compared with']} with `appendfsync always`.") + "\n\n" + summary}
+                f"Three nodes, a standalone proxy and 50 clients share {facts['Cores']} cores here, and are compared "
+                f"with one {facts['Compared with']} with `appendfsync always`.") + "\n\n" + summary}
+
+
+def mixed_pipelines(effort: Effort) -> Blocks:
+    rows = [(title, f"{rounded(ms)} ms", f"{share:.1f}", f"{entries:,.0f}")
+            for title, ms, share, entries in benchmark("proxy").mixed(effort.rounds(7), effort.size(1_000))]
+    return {"mixed pipelines": table(("Pair", "Time", "Relative to Redis's time", "Log entries"), rows)}
+
+
+def zones(effort: Effort) -> Blocks:
+    text = output(Path(__file__).with_name("zones"), "--repeats", effort.rounds(7))
+    return {"zones": text[text.index("|"):]}  # the progress of a build may precede the table
+
+
+def idle_proxies(effort: Effort) -> Blocks:
+    idle, blocked, resident = benchmark("proxy").idle(effort.size(100), 0.1 if effort.smoke else 5)
+    return {"idle proxies": paragraph(
+        f"A hundred proxies with one idle client each add {idle * 100:.1f} % of a core to the leader, and "
+        f"{blocked * 100:.1f} % while those clients wait in BLPOP. An idle proxy has {resident / 1e6:.0f} MB resident, "
+        "most of which is the shared code of the program and its libraries.")}
 
 
 def queues(effort: Effort) -> Blocks:
@@ -154,7 +173,7 @@ def queues(effort: Effort) -> Blocks:
 
 def latency(effort: Effort) -> Blocks:
     results = benchmark("proxy").latency(0.2 if effort.smoke else 8, effort.size(500_000))
-    rows = [(name.capitalize(), "yes" if with_snapshots else "no", *(f"{rounded(ms)} ms" for ms in times))
+    rows = [(name, "yes" if with_snapshots else "no", *(f"{rounded(ms)} ms" for ms in times))
             for name, with_snapshots, times in results]
     return {"latency": table(("Server", "Snapshots", "Median", "p99", "p99.9"), rows)}
 
@@ -262,5 +281,5 @@ def documents(effort: Effort) -> Blocks:
 
 
 PARTS: dict[str, Callable[[Effort], Blocks]] = {part.__name__: part for part in (
-    setup, throughput, types_of_data, proxy, queues, latency, tls, instructions, failover, memory, large_data,
-    distance, shard_costs, shard_operations, documents)}
+    setup, throughput, types_of_data, proxy, mixed_pipelines, zones, queues, latency, idle_proxies, tls, instructions,
+    failover, memory, large_data, distance, shard_costs, shard_operations, documents)}
