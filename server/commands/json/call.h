@@ -39,11 +39,12 @@ struct JsonPath : json::Path {
 class JsonCall {
  public:
   static constexpr std::uint64_t kWorkPerStep = 2 * kScanWork;
+  // A measured read that uses up its steps has enough work to count as long, so no client gets that error.
+  [[nodiscard]] static std::uint64_t steps_max(const Context& context) {
+    return context.meter == nullptr ? json::Path::kStepsMax : ReadMeter::kSteps / kWorkPerStep;
+  }
 
-  explicit JsonCall(Context& of)
-      : context(of), budget(of.meter == nullptr ? json::Path::kStepsMax : ReadMeter::kSteps / kWorkPerStep, [&of] {
-          of.breather.breathe();
-        }) {}
+  explicit JsonCall(Context& of) : context(of), budget(steps_max(of), [&of] { of.breather.breathe(); }) {}
   ~JsonCall() { context.work += kWorkPerStep * budget.spent(); }
 
   // Parses argument `i`, or returns the legacy root if there are fewer arguments.
