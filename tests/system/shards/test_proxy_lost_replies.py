@@ -340,7 +340,7 @@ class FailedWrites(LostReplies):
         with self.leader.connect() as connection:
             return int(connection.info("raft")["raft_proxy_deferrals_total"])
 
-    def lose_replies(self, pipelines, later_writes_have_run):
+    def lose_replies(self, pipelines, later_writes_have_run, error_is_stored=False):
         """Sends each pipeline on a connection of its own, waits for the leader, and returns the connections."""
         clients = [self.enterContext(self.connect()) for _ in pipelines]
         for client in clients:
@@ -349,7 +349,7 @@ class FailedWrites(LostReplies):
         deferrals = self.deferrals()
         for client, commands in zip(clients, pipelines):
             client.send_raw(b"".join(command(*words) for words in commands))
-        if self.DEFERS:
+        if self.DEFERS and not error_is_stored:
             wait_for(lambda: self.deferrals() >= deferrals + len(clients), "deferred writes")
             self.assertFalse(later_writes_have_run())
         else:
@@ -365,6 +365,12 @@ class FailedWrites(LostReplies):
                 self.assertEqual(plain_with_errors(reply), expected)
 
     def test_a_failed_script_does_not_run_after_a_later_write(self):
+        self.check_failed_script("for i = 1, 100000 do end " + INCREMENT_IF_SET, error_is_stored=False)
+
+    def test_nor_does_one_that_is_short_enough_for_the_log(self):
+        self.check_failed_script(INCREMENT_IF_SET, error_is_stored=True)
+
+    def check_failed_script(self, script, error_is_stored):
         keys = self.keys
         later = [
             ([("SET", keys[0], 1)], [b"OK"]),
@@ -372,13 +378,13 @@ class FailedWrites(LostReplies):
             ([("MSET", keys[2], 1, self.foreign_key, 1)], [b"OK"]),
             ([("CLIENT", "ONCE", new_id()), ("SET", keys[3], 1)], [b"OK", b"OK"]),
         ]
-        clients = self.lose_replies([[("INCR", b"{%s}n" % key), ("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key),
+        clients = self.lose_replies([[("INCR", b"{%s}n" % key), ("EVAL", script, 2, key, b"{%s}n" % key),
                                       *commands] for key, (commands, _) in zip(keys, later)],
-                                    lambda: ask(self.leader, "EXISTS", *keys) == len(keys))
+                                    lambda: ask(self.leader, "EXISTS", *keys) == len(keys), error_is_stored)
         self.leader.kill()
         for client, key, (_, replies) in zip(clients, keys, later):
             self.expect(client, [1, self.lost(b"-ERR unset"), *replies])
-            self.assertEqual(client.ask("EVAL", INCREMENT_IF_SET, 2, key, b"{%s}n" % key), 2)
+            self.assertEqual(client.ask("EVAL", script, 2, key, b"{%s}n" % key), 2)
 
     def test_a_write_that_maxmemory_refused_runs_only_if_no_later_write_has(self):
         key, last, filler = self.keys[:3]
