@@ -9,7 +9,7 @@ import random
 import threading
 import unittest
 
-from cluster import SLOWDOWN, Cluster, RedisServer, StandaloneProxy, fresh_seed, wait_for
+from cluster import SANITIZED, SLOWDOWN, Cluster, RedisServer, StandaloneProxy, fresh_seed, wait_for
 from proxy import pipeline_cases
 from proxy.pipeline_cases import MAY_SPLIT, READ_SCRIPT, READS, WRITE_SCRIPT, WRITES, parse
 from resp import Connection, command
@@ -72,12 +72,15 @@ class OneCluster(PipelineTest):
         inserts = {"{read}": READ_SCRIPT, "{read_sha}": hashlib.sha1(READ_SCRIPT.encode()).hexdigest(),
                    "{write}": WRITE_SCRIPT, "{page}": "p" * 2000, "{dump}": self.client.ask("DUMP", "word"),
                    "{chunk}": self.client.ask("BF.SCANDUMP", "filter", 0)[1]}
-        split = []
+        split, reads = [], parse(READS)
         for case in parse(READS + WRITES):
             commands = [[inserts.get(word) or word.replace("{i}", str(i + 1)) for word in words]
                         for i in range(pairs) for words in (*case, INCREMENT)]
-            # An entry holds only a few writes of a kind whose recent runs were slow, if only on a busy machine.
-            if all(self.entries_of(self.client, commands) > entries_max for _ in range(5)):
+            # An entry holds only a few writes of a kind whose recent runs were slow. That can happen once on a busy
+            # machine, and always happens with a sanitizer.
+            if SANITIZED and case not in reads:
+                self.entries_of(self.client, commands)
+            elif all(self.entries_of(self.client, commands) > entries_max for _ in range(5)):
                 split.append(" ".join(case[0]))
         self.assertEqual(split, [])
         self.cluster.wait_equal()
