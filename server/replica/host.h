@@ -153,7 +153,7 @@ class Host {
   virtual void random_bytes(std::span<char> into) = 0;
   // One line for the operator.
   virtual void log(LogLevel level, const std::string& line) = 0;
-  // What the operating system says of the process. Measuring its memory takes many system calls.
+  // Returns the operating system's statistics for this process. Measuring its memory takes many system calls.
   [[nodiscard]] virtual local::ProcessView process() const = 0;
   // Renews the other figures of an earlier result of `process`, which is cheap.
   virtual void update_process(local::ProcessView& /*view*/) const {}

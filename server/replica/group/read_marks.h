@@ -19,7 +19,7 @@ class ReadMarks {
   // The most marks and waiting readers that are kept.
   static constexpr std::size_t kSizeMax = 16384;
 
-  // What a session has received before a mark.
+  // Identifies the requests that a client connection had received when a mark arrived.
   struct Reader {
     SessionId session = kNoSession;
     std::uint64_t last_request = 0;  // the number of its newest pending request
