@@ -121,8 +121,9 @@ void pack_dense(const HyperLogLog::Registers& registers, char* packed) {
       words = (words & kLowPairs) | (words >> 4 & kLowPairs << 12);
       words = (words & kLowFour) | (words >> 8 & kLowFour << 24);
 #pragma GCC unroll 4
-      for (std::size_t n = 0; n < 4; ++n)
+      for (std::size_t n = 0; n < 4; ++n) {
         store_little<std::uint64_t>(packed + (4 * i + n) * kPackedWordBytes, words[n]);
+      }
     }
   });
 }

@@ -150,8 +150,7 @@ bool WriteSession::admit(const commands::Command& command, Kind kind, std::size_
     if (kind == Kind::kLogged) sure_write_ = number;
     if (window_is_full(in_flight) || (paused_ && !is_begun)) return false;
     if (kind == Kind::kUndecided && !runs_alone) {
-      // A write that arrives later is not held back for the script, so it would be deferred unless the script is
-      // logged.
+      // A later write is not held back for the script, so it would be deferred unless the script is logged.
       if (sent_write_ > answered_ && leader_measures_reads_) ++write_;
       has_new_script_ = true;
     }

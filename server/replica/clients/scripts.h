@@ -59,7 +59,6 @@ class Scripts final : public commands::ScriptHost::Watcher {
   [[nodiscard]] bool script_lacks_memory() const override { return group_.lacks_memory(); }
 
  private:
-  [[nodiscard]] bool logs_read(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_read(Session& session, const commands::Command& command, Arguments arguments, bool tries);
   void flush_log();
 
