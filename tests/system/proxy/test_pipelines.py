@@ -6,14 +6,17 @@ REDRAFT_SEED repeats a failure.
 import hashlib
 import os
 import random
+import tempfile
 import threading
 import unittest
+from pathlib import Path
 
-from cluster import SANITIZED, SLOWDOWN, Cluster, RedisServer, StandaloneProxy, fresh_seed, wait_for
+from cluster import SANITIZED, SLOWDOWN, Cluster, Proxied, RedisServer, StandaloneProxy, fresh_seed, wait_for
 from proxy import pipeline_cases
 from proxy.pipeline_cases import MAY_SPLIT, READ_SCRIPT, READS, WRITE_SCRIPT, WRITES, parse
 from resp import Connection, command
 from shards.sharded import Sharded
+from tls.certificates import Authority, SecureCluster
 
 INCREMENT = ("INCR", "count")
 LONG_SCRIPT = "local n = 0 for i = 1, 100000 do n = n + i end return {n, redis.call('GET', KEYS[1])}"
@@ -174,11 +177,12 @@ class Generated(PipelineTest):
             return [("MULTI",), *(any_of(2) for _ in range(rng.randrange(4))), ("EXEC",)]
         return [any_of(10)]
 
-    def compare_across_crashes(self, tags, crash):
+    def compare_across_crashes(self, tags, crash, client=None):
+        """Returns a connection to the Redis that has run the same commands."""
         seed = fresh_seed()
         rng = random.Random(seed)
         oracle = self.enterContext(self.enterContext(RedisServer()).connect())
-        client = self.connect()
+        client = client or self.connect()
         for _ in range(self.ROUNDS):
             commands = [words for _ in range(8) for tag in [rng.choice(tags)] for _ in range(75)
                         for words in self.step(rng, tag)]
@@ -191,6 +195,7 @@ class Generated(PipelineTest):
                     crash(rng)
                 self.assertEqual(client.read().raw, reply.raw, f"seed {seed}, command {i}: {str(words)[:200]}")
             sender.join()
+        return oracle
 
     def test_replies_are_those_of_redis_although_the_leader_crashes(self):
         cluster = self.enterContext(Cluster(short_timeout=True))
@@ -200,6 +205,67 @@ class Generated(PipelineTest):
             cluster.wait_leader().kill()
             cluster.start()
         self.compare_across_crashes(["a"], crash)
+        cluster.wait_equal()
+
+    def test_so_they_are_at_a_proxy_port(self):
+        cluster = self.enterContext(Proxied(short_timeout=True))
+        own = cluster.followers()[0]
+
+        def crash(_):
+            if cluster.wait_leader() is own:
+                cluster.hand_over()
+            cluster.wait_leader().kill()
+            cluster.start()
+        self.compare_across_crashes(["a"], crash, self.enterContext(Connection(own.proxy_port, timeout=60 * SLOWDOWN)))
+        cluster.wait_equal()
+
+    def test_so_they_are_with_tls_snapshots_eviction_and_a_redis_replica(self):
+        authority = Authority(Path(self.enterContext(tempfile.TemporaryDirectory())))
+        authority.sign("server")
+        cluster = self.enterContext(SecureCluster(authority, short_timeout=True, options=(
+            "--snapshot-log-entries", 50, "--maxmemory", "20mb", "--maxmemory-policy", "volatile-random")))
+        self.proxy = self.enterContext(StandaloneProxy([node.tls_port for node in cluster.nodes], "--tls-cluster",
+                                                       "yes", *authority.server_options()))
+        filler = self.connect()
+        pipeline(filler, [("SET", number, "x" * 10_000, "EX", 9000) for number in range(2500)])
+        self.assertLess(filler.ask("DBSIZE"), 2500)
+        replica = self.enterContext(self.enterContext(RedisServer("--repl-diskless-load", "swapdb")).connect())
+        replica.ask("REPLICAOF", "127.0.0.1", cluster.followers()[0].port)
+        wait_for(lambda: replica.info("replication")["master_link_status"] == "up", "replica that is online", 60)
+
+        def crash(_):
+            cluster.wait_leader().kill()
+            cluster.start()
+        oracle = self.compare_across_crashes(["a"], crash)
+        filler.ask("SET", "mark", 1)
+        wait_for(lambda: replica.call("GET", "mark").plain() == b"1", "last write at the replica", 60)
+        contents = [("MGET", "{a}count", "{a}text"), ("LRANGE", "{a}items", 0, -1), ("XRANGE", "{a}events", "-", "+"),
+                    ("ZRANGE", "{a}board", 0, -1, "WITHSCORES")]
+        for words in contents:
+            self.assertEqual(replica.ask(*words), oracle.ask(*words), words)
+        cluster.wait_equal()
+
+    def test_so_they_are_while_memory_is_full(self):
+        cluster = self.enterContext(Cluster())
+        self.proxy = self.enterContext(StandaloneProxy(cluster.nodes))
+        client, oracle = self.connect(), self.enterContext(self.enterContext(RedisServer()).connect())
+        seed = fresh_seed()
+        rng = random.Random(seed)
+        data = [("RPUSH", "items", *range(5000)), ("SET", "text", "x" * 3_000_000), ("SET", "count", 7)]
+        flagged = [("EVAL", f"#!lua{flags}\nreturn redis.call('LLEN', KEYS[1])", 1, "items")
+                   for flags in ("", " flags=no-writes", " flags=allow-oom")]
+        choices = [*flagged, ("LRANGE", "items", 0, 2), ("LRANGE", "items", 0, -1), ("GET", "count"), ("STRLEN", "text"),
+                   ("EVAL", "return redis.call('LINDEX', KEYS[1], 0)", 1, "items"), ("LPOP", "items"),
+                   ("EVAL", "return redis.call('LPOP', KEYS[1])", 1, "items"), ("APPEND", "text", "more")]
+        commands = rng.choices(choices, k=600)
+        replies = []
+        for connection in client, oracle:
+            pipeline(connection, data)
+            connection.ask("CONFIG", "SET", "maxmemory", "2mb")
+            replies.append([reply.raw[:4] if reply.is_error else reply.raw for reply in pipeline(connection, commands)])
+        self.assertIn(b"-OOM", replies[0])
+        for i, (words, actual, expected) in enumerate(zip(commands, *replies)):
+            self.assertEqual(actual, expected, f"seed {seed}, command {i}: {words}")
         cluster.wait_equal()
 
     def test_so_they_are_with_two_shards(self):
