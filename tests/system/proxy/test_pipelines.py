@@ -254,9 +254,10 @@ class Generated(PipelineTest):
         data = [("RPUSH", "items", *range(5000)), ("SET", "text", "x" * 3_000_000), ("SET", "count", 7)]
         flagged = [("EVAL", f"#!lua{flags}\nreturn redis.call('LLEN', KEYS[1])", 1, "items")
                    for flags in ("", " flags=no-writes", " flags=allow-oom")]
-        choices = [*flagged, ("LRANGE", "items", 0, 2), ("LRANGE", "items", 0, -1), ("GET", "count"), ("STRLEN", "text"),
+        choices = [*flagged, ("LRANGE", "items", 0, 2), ("LRANGE", "items", 0, -1), ("GET", "count"),
                    ("EVAL", "return redis.call('LINDEX', KEYS[1], 0)", 1, "items"), ("LPOP", "items"),
-                   ("EVAL", "return redis.call('LPOP', KEYS[1])", 1, "items"), ("APPEND", "text", "more")]
+                   ("EVAL", "return redis.call('LPOP', KEYS[1])", 1, "items"), ("APPEND", "text", "more"),
+                   ("STRLEN", "text")]
         commands = rng.choices(choices, k=600)
         replies = []
         for connection in client, oracle:
