@@ -44,6 +44,11 @@ class PipelineTest(unittest.TestCase):
         self.assertEqual(errors, [], commands[:2])
         return self.raft("raft_applied_index") - before
 
+    def expect_entries(self, most, commands, client=None):
+        """The leader bounds the time that an entry takes to apply, so a sanitizer makes entries shorter."""
+        counts = [self.entries_of(client or self.connect(), commands) for _ in range(5)]
+        self.assertLessEqual(min(counts), most * SLOWDOWN, commands[:2])
+
 
 class OneCluster(PipelineTest):
     @classmethod
@@ -90,17 +95,17 @@ class OneCluster(PipelineTest):
 
     def test_a_long_pipeline_of_a_new_connection_takes_few_entries(self):
         for read in ("LRANGE", "list", 0, 0), ("EVAL", "return redis.call('GET', KEYS[1]) -- new", 1, "word"):
-            self.assertLessEqual(min(self.entries_of(self.connect(), [read, INCREMENT] * 1000) for _ in range(3)), 10)
+            self.expect_entries(10, [read, INCREMENT] * 1000)
 
     def test_scripts_are_logged_only_before_a_write(self):
         read, write = ("EVAL", READ_SCRIPT, 1, "list"), ("EVAL", WRITE_SCRIPT, 1, "other")
-        self.assertEqual(min(self.entries_of(self.connect(), [read] * 200) for _ in range(3)), 0)
-        self.assertLessEqual(min(self.entries_of(self.client, [read, write] * 50) for _ in range(5)), 5)
+        self.expect_entries(0, [read] * 200)
+        self.expect_entries(5, [read, write] * 50, self.client)
 
     def test_a_client_with_a_cache_keeps_its_pipeline_and_gets_invalidations(self):
         client = self.connect(protocol=3)
         client.ask("CLIENT", "TRACKING", "ON")
-        self.assertLessEqual(min(self.entries_of(client, [("GET", "word"), INCREMENT] * 50) for _ in range(3)), 3)
+        self.expect_entries(3, [("GET", "word"), INCREMENT] * 50, client)
         self.admin.ask("SET", "word", "changed")
         self.assertEqual(client.read().plain(), [b"invalidate", [b"word"]])
 
@@ -277,7 +282,7 @@ class Generated(PipelineTest):
         self.admin = self.enterContext(cluster.owner("a").connect())
         mixed = [("MGET", "{a}1", "{a}2"), ("ZUNION", 2, "{a}1", "{a}2"), ("PING",),
                  ("EVAL", READ_SCRIPT, 1, "{a}1"), ("INCR", "{a}other")]
-        self.assertLessEqual(min(self.entries_of(self.connect(), mixed * 40) for _ in range(3)), 10)
+        self.expect_entries(10, mixed * 100)
 
         def crash(rng):
             leader = cluster.leader(rng.choice(cluster.groups))
