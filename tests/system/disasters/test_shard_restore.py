@@ -246,7 +246,8 @@ class Generated(WithTools):
         lost, kept = nodes[position], nodes[:position] + nodes[position + 1:]
         source = rng.choice((backup, archive))
         if source is archive:
-            wait_for(lambda: int(info(lost, "persistence").get("archive_restorable_to", 0)) > saved_s + 1, "archive", 60)
+            wait_for(lambda: int(info(lost, "persistence").get("archive_restorable_to", 0)) > saved_s + 1,
+                     "archive", 60)
             move_some()
         lost.kill()
         for writer in writers:
