@@ -208,7 +208,8 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .archive = archive.get(),
       .lease_us = settings.values().lease_us(),
       .replay_memory_max =
-          std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256)};
+          std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256),
+      .preallocates_on_thread = true};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),

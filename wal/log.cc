@@ -365,7 +365,7 @@ Status Log::drop_spares(std::uint64_t size_wanted) {
 
 Result<bool> Log::prepare_next(std::uint64_t budget) {
   if (ended_) return *ended_;
-  return maker_->prepare(options_.segment_size, budget);
+  return maker_->prepare_ahead(budget);
 }
 
 bool Log::next_is_late() const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 
 #include "base/check.h"
 #include "base/random.h"
@@ -28,6 +29,10 @@ Status SegmentMaker::adopt(std::unique_ptr<Segment> prepared, std::vector<std::s
 }
 
 Result<bool> SegmentMaker::prepare(std::uint64_t size, std::uint64_t budget) {
+  if (running_step_.valid()) {
+    const Result<bool> ready = finish_step(running_step_.get());
+    if (!ready && ready.error().code != ErrorCode::kNoSpace) return ready;
+  }
   size = std::max(size, options_.segment_size);
   if (ready_ != nullptr && ready_->header().size >= size) return true;
   if (ready_ != nullptr) {
@@ -36,15 +41,30 @@ Result<bool> SegmentMaker::prepare(std::uint64_t size, std::uint64_t budget) {
     ready_.reset();
   }
   if (making_ && making_->header.size < size) abandon();
-  if (!making_ && !recyclable_.empty() && size == options_.segment_size) return recycle();
-  return fill(size, budget);
+  begin(size);
+  return finish_step(step(*making_, budget, zero_fill_));
+}
+
+// If the system has no thread to spare, the step is deferred, and runs inside `get`.
+Result<bool> SegmentMaker::prepare_ahead(std::uint64_t budget) {
+  if (!options_.preallocates_on_thread) return prepare(options_.segment_size, budget);
+  if (running_step_.valid()) {
+    if (running_step_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout) return false;
+    if (const Result<bool> ready = finish_step(running_step_.get()); !ready) return ready;
+  }
+  if (ready_ != nullptr) return true;
+  begin(options_.segment_size);
+  running_step_ = std::async(std::launch::async | std::launch::deferred,
+                             [this, budget, zero_fill = zero_fill_] { return step(*making_, budget, zero_fill); });
+  return false;
 }
 
 Result<bool> SegmentMaker::prepare_small(std::uint64_t size) {
   size = std::max(size, kSegmentSizeMin);
   if (size >= options_.segment_size)
     return Error{ErrorCode::kNoSpace, directory_ + ": no space left for a new log segment"};
-  return fill(size, ~std::uint64_t{0});
+  begin(size);
+  return finish_step(step(*making_, ~std::uint64_t{0}, zero_fill_));
 }
 
 SegmentHeader SegmentMaker::next_header(std::uint64_t size) {
@@ -56,62 +76,42 @@ SegmentHeader SegmentMaker::next_header(std::uint64_t size) {
   return header;
 }
 
-Result<bool> SegmentMaker::recycle() {
-  Making making{.header = next_header(options_.segment_size), .path = recyclable_.back(), .file = {}};
-  recyclable_.pop_back();
-  auto file = files_.open(making.path, OpenMode::kReadWrite);
-  if (!file) return file.error();
-  making.file = std::move(*file);
-  if (Status completed = complete(std::move(making)); !completed) return completed.error();
-  return true;
+void SegmentMaker::begin(std::uint64_t size) {
+  if (making_) return;
+  making_ = {.header = next_header((size + kSectorSize - 1) / kSectorSize * kSectorSize), .path = {}, .file = {}};
+  making_->is_recycled = !recyclable_.empty() && size == options_.segment_size;
+  making_->path =
+      making_->is_recycled ? recyclable_.back() : directory_ + "/" + segment_name(making_->header.number) + ".new";
+  if (making_->is_recycled) recyclable_.pop_back();
+  filled_ = making_->filled = making_->is_recycled ? making_->header.size : 0;
 }
 
-Result<bool> SegmentMaker::fill(std::uint64_t size, std::uint64_t budget) {
-  if (!making_) {
-    Making making{.header = next_header((size + kSectorSize - 1) / kSectorSize * kSectorSize), .path = {}, .file = {}};
-    making.path = directory_ + "/" + segment_name(making.header.number) + ".new";
-    auto file = files_.open(making.path, OpenMode::kCreateOrTruncate);
+Status SegmentMaker::step(Making& making, std::uint64_t budget, bool zero_fill) const {
+  if (making.file == nullptr) {
+    auto file = files_.open(making.path, making.is_recycled ? OpenMode::kReadWrite : OpenMode::kCreateOrTruncate);
     if (!file) return file.error();
     making.file = std::move(*file);
+    if (making.is_recycled) return complete(making);
     making.file->write_directly();
-    making_ = std::move(making);
   }
-  if (!zero_fill_) {
-    const Result<bool> allocated = making_->file->allocate(making_->header.size);
-    if (!allocated) {
-      abandon();
-      return allocated.error();
-    }
-    if (*allocated) making_->filled = making_->header.size;
+  if (!zero_fill) {
+    const Result<bool> allocated = making.file->allocate(making.header.size);
+    if (!allocated) return allocated.error();
+    if (*allocated) making.filled = making.header.size;
   }
-  std::uint64_t allowed = budget;
-  while (making_->filled < making_->header.size && allowed > 0) {
-    const std::uint64_t size_now =
-        std::min({making_->header.size - making_->filled, std::uint64_t{zeros().size()}, allowed});
-    const std::string_view part = zeros().substr(0, size_now);
-    if (Status written = making_->file->write_at(making_->filled, {&part, 1}); !written) {
-      abandon();
-      return written.error();
-    }
-    making_->filled += size_now;
-    allowed -= size_now;
+  while (making.filled < making.header.size && budget > 0) {
+    const std::uint64_t size = std::min({making.header.size - making.filled, std::uint64_t{zeros().size()}, budget});
+    const std::string_view part = zeros().substr(0, size);
+    if (Status written = making.file->write_at(making.filled, {&part, 1}); !written) return written;
+    making.filled += size;
+    budget -= size;
   }
-  if (making_->filled < making_->header.size) {
-    // Piece by piece, so that no sync of the log has to wait behind a whole segment (storage-faults row 18).
-    if (making_->filled % kFilledUnsynced != 0) return false;
-    if (Status synced = making_->file->sync_data(); !synced) {
-      abandon();
-      return synced.error();
-    }
-    return false;
-  }
-  Making made = std::move(*making_);
-  making_.reset();
-  if (Status completed = complete(std::move(made)); !completed) return completed.error();
-  return true;
+  if (making.filled == making.header.size) return complete(making);
+  // Piece by piece, so that no sync of the log has to wait behind a whole segment (storage-faults row 18).
+  return making.filled % kFilledUnsynced == 0 ? making.file->sync_data() : Status(Done{});
 }
 
-Status SegmentMaker::complete(Making making) {
+Status SegmentMaker::complete(Making& making) const {
   std::array<char, kSegmentHeaderSize> bytes{};
   encode(making.header, bytes.data());
   const std::string_view header(bytes.data(), bytes.size());
@@ -124,19 +124,30 @@ Status SegmentMaker::complete(Making making) {
   if (done && files_.exists(path))
     done = Error{ErrorCode::kIo, path + " already exists, but was missing from the directory listing"};
   if (done) done = files_.rename(making.path, path);
-  if (!done) {
-    // Harmless if it stays: a name without its header, or a header without records, is cleared away at the next start.
-    static_cast<void>(files_.remove(making.path));
-    return done;
-  }
-  if (done = files_.sync_directory(directory_); !done) return done;
-  ready_ = std::make_unique<Segment>(making.header, path, std::move(making.file), Sequence{});
-  return Done{};
+  if (done) done = files_.sync_directory(directory_);
+  if (done) making.path = path;
+  making.is_complete = done.ok();
+  return done;
 }
 
+Result<bool> SegmentMaker::finish_step(const Status& outcome) {
+  if (!outcome) {
+    abandon();
+    return outcome.error();
+  }
+  filled_ = making_->filled;
+  if (!making_->is_complete) return false;
+  ready_ = std::make_unique<Segment>(making_->header, making_->path, std::move(making_->file), Sequence{});
+  making_.reset();
+  filled_ = 0;
+  return true;
+}
+
+// A file that stays is harmless: the next start removes a name without its header, or a header without records.
 void SegmentMaker::abandon() {
   static_cast<void>(files_.remove(making_->path));
   making_.reset();
+  filled_ = 0;
 }
 
 Status SegmentMaker::give_back(const std::vector<std::string>& standard, const std::vector<std::string>& others) {
@@ -156,7 +167,7 @@ Status SegmentMaker::give_back(const std::vector<std::string>& standard, const s
 
 std::uint64_t SegmentMaker::made() const {
   if (ready_ != nullptr) return ready_->header().size;
-  return making_ ? making_->filled : 0;
+  return filled_;
 }
 
 Status SegmentMaker::keep_spares(std::uint64_t bytes) {
@@ -169,7 +180,7 @@ Status SegmentMaker::keep_spares(std::uint64_t bytes) {
 }
 
 std::uint64_t SegmentMaker::size_in_use() const {
-  return (ready_ == nullptr ? 0 : ready_->header().size) + (making_ ? making_->filled : 0);
+  return (ready_ == nullptr ? 0 : ready_->header().size) + filled_;
 }
 
 }  // namespace redraft::wal

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,6 +30,9 @@ class SegmentMaker {
 
   // One step towards a segment of at least `size` bytes that writes about `budget` bytes. True when it is ready.
   [[nodiscard]] Result<bool> prepare(std::uint64_t size, std::uint64_t budget);
+  // The same for a segment of standard size. With Options::preallocates_on_thread it only starts the step, and a later
+  // call returns the result.
+  [[nodiscard]] Result<bool> prepare_ahead(std::uint64_t budget);
   // Where there is no room for one of standard size: no larger than `size`, for others need what is left as well.
   [[nodiscard]] Result<bool> prepare_small(std::uint64_t size);
   // How many bytes of the next segment of standard size are written.
@@ -51,12 +55,18 @@ class SegmentMaker {
     std::string path;
     std::unique_ptr<File> file;
     std::uint64_t filled = 0;
+    bool is_recycled = false;
+    bool is_complete = false;
   };
   [[nodiscard]] SegmentHeader next_header(std::uint64_t size);
-  [[nodiscard]] Result<bool> recycle();
-  [[nodiscard]] Result<bool> fill(std::uint64_t size, std::uint64_t budget);
+  // Chooses the file for a segment, unless one is being made.
+  void begin(std::uint64_t size);
+  // These two may run on another thread, so they change nothing but their argument and its file.
+  [[nodiscard]] Status step(Making& making, std::uint64_t budget, bool zero_fill) const;
   // Header, sync, final name, sync of the directory.
-  [[nodiscard]] Status complete(Making making);
+  [[nodiscard]] Status complete(Making& making) const;
+  // Returns true if the step has completed the segment.
+  [[nodiscard]] Result<bool> finish_step(const Status& outcome);
   void abandon();
 
   FileSystem& files_;
@@ -68,6 +78,9 @@ class SegmentMaker {
   bool zero_fill_ = true;
   std::uint64_t next_number_ = 1;
   std::uint64_t salts_drawn_ = 0;
+  std::uint64_t filled_ = 0;  // of `making_`, after the last finished step
+  // The step that another thread runs on `making_`. It is the last member, because its destructor waits for the thread.
+  std::future<Status> running_step_;
 };
 
 }  // namespace redraft::wal

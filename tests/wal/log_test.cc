@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <future>
+#include <thread>
+
 #include "tests/wal/log_kit.h"
 
 namespace redraft::wal {
@@ -64,6 +67,55 @@ TEST(Log, RollsIntoPreparedSegments) {
   EXPECT_EQ(files.count(Operation::kWrite), 1U);
   auto again = open_log(files, 2);
   EXPECT_EQ(again.records.size(), 51U);
+}
+
+// Holds the creation of a file, once, until `release`.
+class HeldCreation final : public FileSystem {
+ public:
+  explicit HeldCreation(FileSystem& files) : files_(files) {}
+
+  std::promise<void> reached;
+  std::promise<void> release;
+  bool holds = false;
+
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override {
+    if (mode == OpenMode::kCreateOrTruncate && std::exchange(holds, false)) {
+      reached.set_value();
+      release.get_future().wait();
+    }
+    return files_.open(path, mode);
+  }
+  Status rename(const std::string& from, const std::string& to) override { return files_.rename(from, to); }
+  Status remove(const std::string& path) override { return files_.remove(path); }
+  Status make_directories(const std::string& path) override { return files_.make_directories(path); }
+  Result<std::vector<std::string>> list(const std::string& directory) override { return files_.list(directory); }
+  Status sync_directory(const std::string& directory) override { return files_.sync_directory(directory); }
+  Result<std::unique_ptr<FileLock>> lock(const std::string& path) override { return files_.lock(path); }
+  bool exists(const std::string& path) override { return files_.exists(path); }
+  Result<std::uint64_t> free_bytes(const std::string& directory) override { return files_.free_bytes(directory); }
+
+ private:
+  FileSystem& files_;
+};
+
+TEST(Log, SyncsRecordsWhileThePreallocationIsStuck) {
+  FaultFileSystem disk;
+  HeldCreation files(disk);
+  const Options options{.segment_size = 4096, .salt_seed = 1, .preallocates_on_thread = true};
+  auto log = Log::open(files, kDirectory, options, [](const RecordView&) {}).value();
+  must(log->begin());
+  files.holds = true;
+  EXPECT_FALSE(log->prepare_next().value());
+  files.reached.get_future().wait();
+  must(append_one(*log, "a vote"));
+  must(log->sync());
+  EXPECT_FALSE(log->prepare_next().value());
+  files.release.set_value();
+  while (!log->prepare_next().value()) std::this_thread::yield();
+  for (int i = 0; i < 3; ++i) must(append_one(*log, std::string(2500, 'x')));
+  must(log->sync());
+  log.reset();
+  EXPECT_EQ(open_log(disk, 3).records.size(), 4U);
 }
 
 // Under load the next segment costs no more at a time than the records do: a burst of its zeros would hold up the syncs

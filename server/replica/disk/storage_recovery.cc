@@ -126,7 +126,8 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
       files_, *directory,
       {.segment_size = options_.segment_size,
        .salt_seed = options_.seed + identity_.boot,
-       .recycled_segments_max = ~std::size_t{0}},  // LogRetention limits them by size
+       .recycled_segments_max = ~std::size_t{0},  // LogRetention limits them by size
+       .preallocates_on_thread = options_.preallocates_on_thread},
       [&contents](const wal::RecordView& record) { contents.add(record); }, {}, supersedes);
   if (!log) return log.error();
   log_ = std::move(*log);

@@ -234,14 +234,12 @@ class Failover(LinkTest):
 
     @unittest.skipIf(SANITIZED, "it preloads a library")
     def test_an_election_with_slow_disks_takes_one_term_and_causes_no_error(self):
-        dice, cluster = random.Random(fresh_seed()), Proxied(options=["--log-segment-size", "2mb"], short_timeout=True)
+        dice, cluster = random.Random(fresh_seed()), Proxied(short_timeout=True)
         gates = [SyncGate() for _ in cluster.nodes]
         for node, gate in zip(cluster.nodes, gates):
             self.addCleanup(gate.close)
             node.environment = gate.environment
         self.start(cluster)
-        # The syncs that preallocate a segment could prolong the election beyond the 5 s that the proxy waits.
-        wait_for(lambda: all(len(list(node.directory.glob("wal/*.wal"))) > 1 for node in cluster.nodes), "next segment")
         client, (term, _) = self.connect(), cluster.term_and_leader()
         for gate in gates:
             gate.slow_down(dice.randint(300, 500))
