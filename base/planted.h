@@ -92,6 +92,12 @@ enum class Bug : std::uint8_t {
   // docs/internals/decisions/0040-read-marks.md
   kMarkConfirmedBeforeRead,
   kMarkConfirmedInOldTerm,
+  // docs/internals/decisions/0041-degraded-nodes.md
+  kPopGivenUpEarly,
+  kNoDetour,
+  kDegradedLeaderStays,
+  kEquallySlowLeaderMoves,
+  kDistanceTakenForDelay,
 };
 
 struct Name {
@@ -173,6 +179,11 @@ inline constexpr auto kNames = std::to_array<Name>({
     {Bug::kMessageOvertaken, "message-overtaken"},
     {Bug::kMarkConfirmedBeforeRead, "mark-confirmed-before-read"},
     {Bug::kMarkConfirmedInOldTerm, "mark-confirmed-in-old-term"},
+    {Bug::kPopGivenUpEarly, "pop-given-up-early"},
+    {Bug::kNoDetour, "no-detour"},
+    {Bug::kDegradedLeaderStays, "degraded-leader-stays"},
+    {Bug::kEquallySlowLeaderMoves, "equally-slow-leader-moves"},
+    {Bug::kDistanceTakenForDelay, "distance-taken-for-delay"},
 });
 
 [[nodiscard]] inline std::optional<Bug> by_name(std::string_view name) {

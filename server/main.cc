@@ -27,6 +27,7 @@
 #include "server/net/shared_archive_feed.h"
 #include "server/net/startup.h"
 #include "server/proxy/proxy_port.h"
+#include "server/proxy/relay/relay_thread.h"
 #include "server/proxy/standalone/standalone.h"
 #include "server/redis_link/replication_thread.h"
 #include "server/replica/clients/command_names.h"
@@ -233,6 +234,9 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (!http_port.ok()) return refuse(http_port.error(), ExitStatus::kConfiguration);
   auto proxy_port = open_proxy_port(settings, *server);
   if (!proxy_port.ok()) return refuse(proxy_port.error(), ExitStatus::kConfiguration);
+  auto relays = std::make_unique<redraft::proxy::RelayThread>(server->shared_settings());
+  server->use_relays([&relays](auto proxy, const auto& request) { relays->add(std::move(proxy), request); },
+                     [&relays] { return relays->take_unreachable_leader(); });
   std::optional<redraft::net::ArchiveThread> archive_thread;
   if (archive != nullptr) archive_thread.emplace(*files, *archive, archiver_options(settings, **storage));
   const int status = server->run();
@@ -240,6 +244,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   apply_record.record().end_process();
   http_port->reset();
   proxy_port->reset();
+  relays.reset();
   const auto say_goodbye = [] { say::warning("redraft is now ready to exit, bye bye..."); };
   const auto exit_without_joining_threads = [&] {
     say_goodbye();

@@ -141,6 +141,9 @@ enum class Feature : std::uint8_t {
   kLoggedMessages = 6,  // A proxied PUBLISH is logged, and other shards forward such messages to the home shard's log.
   kMeasuredReads = 6,   // Any read that precedes a write of its session is logged, and runs within a budget
                         // (read_meter.h). The reply of a queued TIME is not charged to its session.
+
+  kPathProbes = 6,    // Nodes probe the paths between them, and report their health in their status.
+  kRelayedLinks = 6,  // A node relays the link of a standalone proxy to a leader.
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

@@ -71,13 +71,16 @@ std::vector<Problem> Proxy::problems() const {
         "Its clients wait, or get errors. If there is a leader, check the network path from the proxy to its client "
         "port, and their certificates and proxy-secret.");
   }
-  if (!unreachable.empty() && error.find(unreachable) == std::string_view::npos) {
+  if (const std::string_view detour = report.part("detour"); !detour.empty() && error.empty()) {
+    add(kWarning, std::string(detour),
+        "Its clients are served. Check the network path from the proxy to that leader's client port.");
+  } else if (!unreachable.empty() && error.find(unreachable) == std::string_view::npos) {
     const double others = report.part_number("unreachable_nodes") - 1;
     add(kWarning,
         fmt::format("cannot reach the node at {}{}: {}", unreachable,
                     others > 0 ? " and " + count_text(others, "other", "others") : "",
                     report.part("unreachable_reason")),
-        "The other nodes reach it. The proxy's clients will get errors if it becomes the leader. Check the path to its "
+        "The other nodes reach it. If it leads, the proxy's clients depend on a relay. Check the path to its "
         "client port, unless the reason names a certificate or the proxy-secret.");
   }
   if (figure("maxclients") && figure("clients") >= figure("maxclients")) {

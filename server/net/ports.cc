@@ -46,6 +46,7 @@ void Ports::share_settings() {
                         .client_auth = tls::client_auth_of(settings_),
                         .leaders_by_tls = tls::leaders_by_tls(settings_),
                         .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
+                        .proxy_in_doubt_timeout_ms = std::stoull(*settings_.find("proxy-indoubt-timeout")),
                         .maxclients = settings_.values().maxclients,
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
                         .peer_addresses = std::make_shared<HostAddresses>(peers_.known_addresses())});

@@ -74,6 +74,11 @@ class Server final : public replica::Host, private ClientSink {
   };
   void use_proxy(OwnProxy proxy) { proxy_ = std::move(proxy); }
   void pass_clients_to(Clients::Pass pass) { clients_.pass_to(std::move(pass)); }
+  // `take_unreachable_leader` has the same meaning as in replica::Host.
+  void use_relays(Clients::Relay relay, std::function<std::uint64_t()> take_unreachable_leader) {
+    clients_.relay_with(std::move(relay));
+    take_unreachable_leader_ = std::move(take_unreachable_leader);
+  }
   // Before `run`. Without a link, REPLICAOF has no effect.
   void use_source_link(std::unique_ptr<SourceLink> link) { replica_of_.use_link(std::move(link)); }
   // Before `run`. The record outlives the server.
@@ -206,6 +211,7 @@ class Server final : public replica::Host, private ClientSink {
   Clients clients_;
   tls::Certificates certificates_;
   std::optional<OwnProxy> proxy_;
+  std::function<std::uint64_t()> take_unreachable_leader_ = [] { return 0; };
   TlsHandshakes handshakes_;
   Ports ports_{main_loop_.get(), settings_, certificates_, clients_, handshakes_, peers_};
   BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};

@@ -16,6 +16,7 @@ struct ConnectionSettings {
   tls::ClientAuth client_auth = tls::ClientAuth::kRequired;
   bool leaders_by_tls = false;  // the proxy connects to the leader's tls-port
   bool proxy_retries_writes = true;
+  std::uint64_t proxy_in_doubt_timeout_ms = 0;
   std::uint32_t maxclients = 0;
   std::uint32_t tcp_keepalive_s = 0;
   std::shared_ptr<const HostAddresses> peer_addresses = {};  // at which this node has reached its peers

@@ -7,13 +7,14 @@ add_library(proxy_core
   legacy/dialect.cc legacy/id_resends.cc legacy/write_ids.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
   memory/client_memory.cc memory/message_turns.cc
+  relay/detour.cc relay/relay.cc relay/route_race.cc
   routing/every_leader_request.cc routing/ordered_replies.cc routing/pipeline_batch.cc routing/request_groups.cc
   routing/request_router.cc routing/script_texts.cc routing/shard_connections.cc routing/shard_directory.cc
   watch/leader_watch.cc watch/member_checks.cc watch/near_follower.cc watch/node_query.cc watch/shard_log.cc)
 target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy_protocol resp)
 
-# The proxy port: its thread, its listeners and its sockets.
-add_library(proxy proxy_port.cc socket_host.cc)
+# The threads and sockets of the proxy port and of the relays.
+add_library(proxy proxy_port.cc socket_host.cc relay/relay_thread.cc)
 target_link_libraries(proxy PUBLIC proxy_core net_transport node_link)
 
 # `redraft-server proxy`: the same port in a process without a node.

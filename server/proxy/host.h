@@ -17,9 +17,12 @@ enum class LogLevel : std::uint8_t { kVerbose, kNotice, kWarning };
 class Host {
  public:
   struct Settings {
+    static constexpr std::uint64_t kInDoubtTimeoutDefault_ms = 9000;
+
     // 0 if the proxy connects without TLS. Otherwise it changes whenever the certificates or the TLS settings do.
     std::uint64_t tls_version = 0;
     bool retries_writes = true;
+    std::uint64_t in_doubt_timeout_ms = kInDoubtTimeoutDefault_ms;
   };
   // A connection that is being made. Destroying it cancels the attempt.
   class Attempt {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/planted.h"
+#include "server/store/session_table.h"
 
 namespace redraft::proxy {
 namespace {
@@ -12,8 +14,7 @@ namespace {
 constexpr std::uint64_t kAttemptMax_ms = 1000;
 constexpr std::uint64_t kAttemptEvery_ms = 100;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
-// With a long election timeout, a write in doubt waits longer than kLeaderlessMax_ms, so that a failover can end.
-constexpr std::uint64_t kElectionsAwaited = 3;
+constexpr std::uint64_t kElectionsAwaited = 3;  // a failover rarely takes more election timeouts
 // How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
 // if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
 // kSilenceOfHung_ms applies.
@@ -74,11 +75,8 @@ void LeaderConnection::on_end(multiplex::End end) {
 void LeaderConnection::follow_leader() {
   proxied_.set_client_unread(client_.unread());
   if (const auto end = std::exchange(end_, std::nullopt); end && !proxied_.wants_another()) {
-    if (end == multiplex::End::kLinkSilent) {
-      abandon_silent_leader();
-    } else {
-      end == multiplex::End::kLinkBroken ? proxied_.link_broken() : proxied_.closed();
-    }
+    const bool is_of_link = end == multiplex::End::kLinkSilent || end == multiplex::End::kLinkBroken;
+    is_of_link ? handle_lost_link(*end) : proxied_.closed();
   }
   if (proxied_.open()) {
     redirects_ = 0;
@@ -98,6 +96,19 @@ void LeaderConnection::follow_leader() {
   // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || !asks_own_node());
   if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
+}
+
+// A path that drops only large packets lets every handshake pass, and then ends the link at the same request.
+void LeaderConnection::handle_lost_link(multiplex::End end) {
+  const bool is_soon = now_ms_ <= link_lost_ms_ + kLeaderlessMax_ms + upstream_.election_timeout_ms;
+  const bool is_stuck =
+      is_soon && proxied_.awaits_reply() && !proxied_.has_blocked() && proxied_.unanswered_since_ms() <= link_lost_ms_;
+  link_lost_ms_ = now_ms_;
+  if (!is_stuck) stuck_ms_ = now_ms_;
+  end == multiplex::End::kLinkSilent ? abandon_silent_leader() : proxied_.link_broken();
+  if (!is_stuck || proxied_.client().closing() || !has_waited_enough(stuck_ms_)) return;
+  upstream_.statistics.count(ErrorCause::kUnreachable,
+                             proxied_.refuse_waiting("The proxy keeps losing its link to the leader"));
 }
 
 void LeaderConnection::exchange() {
@@ -193,12 +204,34 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
     if (shard_ != kOwnShard) proxied_.note_unreachable();
     connect("");
   }
+  if (upstream_.may_reroute && proxied_.open() && !proxied_.can_move()) upstream_.may_reroute = false;
   if (proxied_.open()) leaderless_ms_ = now_ms;
-  if (now_ms <= leaderless_ms_ + kLeaderlessMax_ms) return;
-  if (proxied_.awaits_outcome() && now_ms <= leaderless_ms_ + kElectionsAwaited * upstream_.election_timeout_ms) return;
+  if (proxied_.open() || !has_waited_enough(leaderless_ms_)) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (!awaits_attempt_) refuse_waiting();
+}
+
+// Returns true if the waiting requests are to be refused. The writes in doubt come first, with their own deadline.
+bool LeaderConnection::has_waited_enough(std::uint64_t lost_ms) {
+  if (proxied_.awaits_outcome() && now_ms_ <= outcome_deadline_ms(lost_ms)) return false;
+  if (proxied_.awaits_outcome()) proxied_.give_up_outcome();
+  return now_ms_ > lost_ms + kLeaderlessMax_ms;
+}
+
+// The error must come before the client's library times out and resends the write, so the time counts from its arrival.
+// A client that had waited for longer when the leader was lost has no such timeout.
+std::uint64_t LeaderConnection::outcome_deadline_ms(std::uint64_t lost_ms) const {
+  const std::uint64_t failover_ms = kElectionsAwaited * upstream_.election_timeout_ms;
+  if (proxied_.awaits_outcome_of_pop() && !planted::is(planted::Bug::kPopGivenUpEarly)) {
+    return lost_ms + failover_ms + store::SessionTable::kClosedKept_ms;
+  }
+  const std::uint64_t timeout_ms = upstream_.host.settings().in_doubt_timeout_ms;
+  const std::uint64_t from_arrival_ms = proxied_.unanswered_since_ms() + timeout_ms;
+  const std::uint64_t deadline_ms = from_arrival_ms > lost_ms ? from_arrival_ms : lost_ms + timeout_ms;
+  // The default gives way to an election timeout that is too long for it.
+  const bool gives_way = timeout_ms == Host::Settings::kInDoubtTimeoutDefault_ms && failover_ms > kLeaderlessMax_ms;
+  return gives_way ? std::max(deadline_ms, lost_ms + failover_ms) : deadline_ms;
 }
 
 void LeaderConnection::refuse_waiting() {

@@ -64,6 +64,9 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   [[nodiscard]] bool asks_own_node() const { return shard_ == kOwnShard && !upstream_.is_standalone(); }
   [[nodiscard]] bool has_newer_leader() const;
   void refuse_waiting();
+  [[nodiscard]] std::uint64_t outcome_deadline_ms(std::uint64_t lost_ms) const;
+  [[nodiscard]] bool has_waited_enough(std::uint64_t lost_ms);
+  void handle_lost_link(multiplex::End end);
   [[nodiscard]] std::pair<ErrorCause, std::string> explain_outage() const;
   [[nodiscard]] bool reads() const;
   void watch_leader();
@@ -83,6 +86,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   std::uint64_t attempt_term_ = 0;   // of the known leader at that time
   std::uint64_t leaderless_ms_ = 0;  // the time since which no node has answered as the leader
   std::uint64_t trusted_ms_ = 0;     // when the connected node last sent data, or was last believed to be the leader
+  std::uint64_t link_lost_ms_ = 0;   // when the link last ended under this connection; 0 if it never has
+  std::uint64_t stuck_ms_ = 0;       // when the first of the links ended on which the oldest request got no reply
   std::uint32_t redirects_ = 0;      // consecutive redirects
   bool awaits_attempt_ = false;      // the last tick began a connection attempt instead of refusing requests
   Link::Failure failure_;            // the last one, until the client is served again

@@ -6,6 +6,13 @@
 #include "server/proxy/watch/near_follower.h"
 
 namespace redraft::proxy {
+namespace {
+
+bool is_described(const std::pair<const std::string, Detour>& detour) {
+  return !detour.second.description().empty();
+}
+
+}  // namespace
 
 std::string report_value(std::string text) {
   std::ranges::replace(text, ',', ';');
@@ -57,6 +64,7 @@ void Proxy::follow_cluster() {
     for (const auto& [number, client] : clients_) client->shard_replaced(shard);
   }
   checks_.step();
+  for (auto& [leader, detour] : detours_) detour.step();
   if (!news.has_new_leader) return;
   if (upstream_.leader) log_of(kOwnShard).note_leader(upstream_.leader->term, upstream_.leader->address);
   for (const auto& [shard, leader] : upstream_.routes.others()) log_of(shard).note_leader(leader.term, leader.address);
@@ -67,12 +75,28 @@ void Proxy::tick() {
   upstream_.memory.tick();
   upstream_.links.advance(upstream_.election_timeout_ms, /*may_pause=*/watch_.is_idle(),
                           upstream_.memory.extra_credit_max());
+  upstream_.may_reroute = std::ranges::any_of(detours_, [](const auto& one) { return one.second.wants_reroute(); });
   advance_clients();
+  if (upstream_.is_standalone()) choose_routes(upstream_.demand == Demand::kStalled);
   if (upstream_.is_standalone()) upstream_.report = describe();
   watch_.tick();
   if (upstream_.is_standalone()) checks_.tick(watch_.is_idle());
   check_leaders();
   upstream_.links.for_each([this](Link& link) { choose_follower(link); });
+}
+
+void Proxy::choose_routes(bool is_stalled) {
+  std::map<std::string, ShardId> leaders;
+  if (upstream_.leader) leaders[upstream_.leader->address] = kOwnShard;
+  for (const auto& [shard, leader] : upstream_.routes.others()) leaders.emplace(leader.address, shard);
+  std::erase_if(detours_, [&leaders](const auto& detour) { return !leaders.contains(detour.first); });
+  upstream_.links.for_each([&leaders](Link& link) {
+    if (!leaders.contains(link.address())) link.set_routes({""});
+  });
+  for (const auto& [address, shard] : leaders) {
+    Detour& detour = detours_.try_emplace(address, upstream_, address).first->second;
+    detour.tick(upstream_.links.to(shard, address), {&watch_.queries(), &checks_.queries()}, is_stalled);
+  }
 }
 
 // Queries are destroyed only earlier in a tick, so the choice stays valid until the next one.
@@ -116,7 +140,8 @@ std::string Proxy::check_own_leader() {
   const std::string error = keep_link_up(kOwnShard, upstream_.leader->address);
   // An idle link is paused, and does not notice a cut.
   const auto unusable = checks_.unusable().find(upstream_.leader->address);
-  if (!error.empty() || unusable == checks_.unusable().end()) return error;
+  const bool is_relayed = !upstream_.links.to(kOwnShard, upstream_.leader->address).route().empty();
+  if (!error.empty() || unusable == checks_.unusable().end() || is_relayed) return error;
   return "cannot reach the leader at " + unusable->first + ": " + unusable->second;
 }
 
@@ -145,6 +170,8 @@ std::string Proxy::describe() const {
     const std::string shard = failing->first == kOwnShard ? "" : " (shard " + std::to_string(failing->first) + ")";
     text += ",error=" + report_value(failing->second.outage()) + shard;
   }
+  const auto detour = std::ranges::find_if(detours_, is_described);
+  if (detour != detours_.end()) text += ",detour=" + report_value(detour->second.description());
   if (checks_.unusable().empty()) return text;
   const auto& [address, reason] = *checks_.unusable().begin();
   return text + ",unreachable_nodes=" + std::to_string(checks_.unusable().size()) + ",unreachable_node=" + address +
@@ -161,6 +188,7 @@ Proxy::Report Proxy::report() const {
           .buffered_bytes = upstream_.memory.held(),
           .unreachable_nodes = checks_.unusable().size(),
           .shards_in_outage = static_cast<std::size_t>(std::ranges::count_if(logs_, is_down)),
+          .detours = static_cast<std::size_t>(std::ranges::count_if(detours_, is_described)),
           .statistics = upstream_.statistics};
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/proxy/proxy_client.h"
+#include "server/proxy/relay/detour.h"
 #include "server/proxy/upstream.h"
 #include "server/proxy/watch/leader_watch.h"
 #include "server/proxy/watch/member_checks.h"
@@ -31,6 +32,7 @@ class Proxy {
     std::size_t buffered_bytes = 0;
     std::size_t unreachable_nodes = 0;  // that their peers reach
     std::size_t shards_in_outage = 0;
+    std::size_t detours = 0;  // the leaders that the proxy reaches through a relay
     Statistics statistics = {};
   };
 
@@ -62,6 +64,7 @@ class Proxy {
   void follow_cluster();
   [[nodiscard]] ShardLog& log_of(ShardId shard);
   void check_leaders();
+  void choose_routes(bool is_stalled);
   void choose_follower(Link& link);
   [[nodiscard]] std::string check_own_leader();
   [[nodiscard]] std::string keep_link_up(ShardId shard, const std::string& address);
@@ -72,6 +75,7 @@ class Proxy {
   LeaderWatch watch_;
   MemberChecks checks_{upstream_, watch_.queries()};
   std::map<ShardId, ShardLog> logs_;
+  std::map<std::string, Detour> detours_;  // by the leader's address
   std::string process_;
   // By number. They are destroyed before the links.
   std::map<std::uint64_t, std::unique_ptr<ProxyClient>> clients_;

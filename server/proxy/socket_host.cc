@@ -49,7 +49,7 @@ sockaddr_storage with_port(sockaddr_storage address, std::uint16_t port) {
 
 Host::Settings SocketHost::settings() const {
   const net::ConnectionSettings all = settings_.get();
-  return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes};
+  return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes, all.proxy_in_doubt_timeout_ms};
 }
 
 std::uint64_t SocketHost::wall_ms() const {
@@ -124,7 +124,8 @@ std::unique_ptr<multiplex::Socket> SocketHost::adopt(net::UniqueStream socket, c
   if (!fd.valid()) return nullptr;
   net::tune_tcp(fd.get(), kNodeKeepalive_s);
   const net::ConnectionSettings settings = settings_.get();
-  if (!settings.leaders_by_tls) return make_socket(std::move(fd), nullptr);
+  if (!uses_tls_.value_or(settings.leaders_by_tls)) return make_socket(std::move(fd), nullptr);
+  if (settings.tls == nullptr) return nullptr;
   net::tls::UniqueSsl ssl = settings.tls->connect(host);
   return ssl == nullptr ? nullptr : make_socket(std::move(fd), std::make_unique<net::tls::Codec>(std::move(ssl)));
 }

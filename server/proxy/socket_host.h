@@ -20,8 +20,9 @@ namespace redraft::proxy {
 class SocketHost final : public Host {
  public:
   // `node` is the name of the node's socket for its proxy (net::Listener::own_threads), and empty without a node.
-  SocketHost(uv_loop_t* loop, const net::SharedSettings& settings, std::string node)
-      : loop_(loop), settings_(settings), node_(std::move(node)) {}
+  // If `uses_tls` is set, it takes the place of the setting for the connections to nodes.
+  SocketHost(uv_loop_t* loop, const net::SharedSettings& settings, std::string node, std::optional<bool> uses_tls = {})
+      : loop_(loop), settings_(settings), node_(std::move(node)), uses_tls_(uses_tls) {}
 
   [[nodiscard]] std::unique_ptr<multiplex::Socket> make_socket(UniqueFd fd, std::unique_ptr<net::tls::Codec> codec) {
     return std::make_unique<net::PolledSocket>(sockets_, loop_, std::move(fd), std::move(codec));
@@ -54,6 +55,7 @@ class SocketHost final : public Host {
   uv_loop_t* loop_;
   const net::SharedSettings& settings_;
   const std::string node_;
+  const std::optional<bool> uses_tls_;
   net::SocketGroup sockets_;
   std::map<std::pair<std::string, std::uint16_t>, Name> names_;
 };

@@ -42,6 +42,8 @@ struct Upstream {
   std::optional<KnownLeader> leader = {};  // unset while no leader is known
   bool node_is_busy = false;  // this process's node has not answered LeaderWatch for a while, so `leader` may be old
   Demand demand = Demand::kIdle;  // the highest of any client since the last tick
+  // A tick sets this if a link is to change its route. A client that would get an error from that resets it.
+  bool may_reroute = false;
   // Why no node of a standalone proxy answers. The reason reads "the node at ...: reason", and is empty if one does.
   Link::Failure trouble = {};
   std::uint64_t election_timeout_ms = 0;

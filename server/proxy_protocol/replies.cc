@@ -3,7 +3,7 @@
 namespace redraft::protocol {
 namespace {
 
-constexpr std::size_t kViewElements = 9;
+constexpr std::size_t kViewElements = 10;
 constexpr std::size_t kViewElementsMin = 6;  // of release 0.5.0
 
 std::string routes_to_line(const Routes& routes) {
@@ -54,6 +54,7 @@ void View::write(resp::Writer& reply) const {
   reply.bulk(live_members);
   reply.integer(confirms_marks ? 1 : 0);
   reply.integer(static_cast<std::int64_t>(leader_round_trip_us));
+  reply.integer(relays ? 1 : 0);
 }
 
 std::optional<View> View::parse(const resp::Reply& reply) {
@@ -71,6 +72,7 @@ std::optional<View> View::parse(const resp::Reply& reply) {
   view.live_members = parts[6].text;
   view.confirms_marks = parts[7].integer != 0;
   view.leader_round_trip_us = static_cast<std::uint64_t>(parts[8].integer);
+  view.relays = parts[9].integer != 0;
   return view;
 }
 

@@ -33,7 +33,7 @@ struct Challenge {
 // Returns the text that "proxy" or "node" signs.
 [[nodiscard]] std::string text_to_sign(std::string_view signer, std::string_view challenge, std::string_view claim);
 
-// The reply to OpenLink and to WatchCluster.
+// The reply to OpenLink, WatchCluster and OpenRelay.
 struct Opened {
   std::string_view purpose;                        // the name of the request
   std::optional<std::string_view> signature = {};  // if the request had a proof
@@ -137,6 +137,7 @@ struct View {
   // The node accepts ConfirmMark, and as a follower it would be a quorum with its leader. False for release 0.5.0.
   bool confirms_marks = false;
   std::uint64_t leader_round_trip_us = 0;  // from the node; 0 if it leads, or does not know
+  bool relays = false;                     // the node accepts OpenRelay
 
   void write(resp::Writer& reply) const;
   [[nodiscard]] static std::optional<View> parse(const resp::Reply& reply);

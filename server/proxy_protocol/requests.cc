@@ -39,7 +39,8 @@ std::optional<Handshake> Handshake::parse(Words request) {
   }
   static_cast<void>(read_purpose<AttachClient>(words, handshake) || read_purpose<AttachBasic>(words, handshake) ||
                     read_purpose<AskChallenge>(words, handshake) || read_purpose<OpenLink>(words, handshake) ||
-                    read_purpose<WatchCluster>(words, handshake));
+                    read_purpose<WatchCluster>(words, handshake) || read_purpose<OpenRelay>(words, handshake) ||
+                    read_purpose<Relayed>(words, handshake));
   return handshake;
 }
 

@@ -32,6 +32,21 @@ struct WatchCluster : NoFields {
   static constexpr std::string_view kName = "WATCH";
 };
 
+// A standalone proxy asks the node to pass all later bytes of this connection to a leader, and the leader's bytes back.
+struct OpenRelay {
+  static constexpr std::string_view kName = "RELAY";
+  std::string_view leader;  // host:port
+  static auto fields(auto& self) { return std::tie(self.leader); }
+};
+
+// The relaying node sends this before the proxy's bytes. It has no reply.
+struct Relayed {
+  static constexpr std::string_view kName = "RELAYED";
+  std::string_view proxy;      // the address from which the proxy has connected
+  std::string_view signature;  // with the cluster-secret
+  static auto fields(auto& self) { return std::tie(self.proxy, self.signature); }
+};
+
 struct AttachClient {
   std::uint64_t client_id = 0;  // 0 asks for a new one
   // For a blocking command that a change of leader has interrupted: how long it has waited, and its position among the
@@ -57,7 +72,8 @@ struct Proof {
 
 struct Handshake {
   struct Malformed : NoFields {};
-  using Purpose = std::variant<Malformed, AskChallenge, OpenLink, WatchCluster, AttachClient, AttachBasic>;
+  using Purpose =
+      std::variant<Malformed, AskChallenge, OpenLink, WatchCluster, OpenRelay, Relayed, AttachClient, AttachBasic>;
 
   bool local = true;  // the client is on the proxy's machine
   Purpose purpose;
@@ -169,6 +185,11 @@ struct AskView {
   // The status report of a standalone proxy, as "name=value,...". The node shows it in INFO proxies.
   std::optional<std::string_view> report = {};
   static auto fields(auto& self) { return std::tie(self.report); }
+};
+
+// Measures the round trip of a route. The reply is +OK.
+struct Ping : NoFields {
+  static constexpr std::string_view kName = "PING";
 };
 
 struct ReportMismatch {

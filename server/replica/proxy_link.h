@@ -26,10 +26,18 @@ inline constexpr std::string_view kProxySocketAddress = "proxy:0";
   return identities.starts_with(protocol::kNoIdentity);
 }
 
-// What a proxy has said and proven in CLIENT PROXIED LOCAL LINK.
+// Where the host is to pass the bytes of a standalone proxy (docs/internals/decisions/0041-degraded-nodes.md).
+struct RelayRequest {
+  std::string address;           // host:port of a leader
+  std::string preface;           // to be sent before the proxy's bytes
+  std::uint64_t own_leader = 0;  // that leader's node id, or 0 if it leads another shard
+};
+
+// What a proxy has said and proven in CLIENT PROXIED LOCAL LINK or RELAY.
 struct LinkRequest {
   std::string name;
   std::string identities;  // "from to"; empty for the proxy of this process
+  std::optional<RelayRequest> relay = {};
 };
 
 using protocol::MessagePosition;

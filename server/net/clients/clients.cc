@@ -512,8 +512,12 @@ void Clients::close_all() {
 void Clients::make_link(Client& client) {
   if (client.on_io_thread()) return client.switch_thread();  // it is flushed again when it has returned
   const replica::Session& session = client.session();
-  const std::unique_ptr<PassedClient> passed = client.pass();
+  std::unique_ptr<PassedClient> passed = client.pass();
   if (!passed->fd.valid()) return give_up(client, "no file descriptor is left for the link of its proxy");
+  if (const std::optional<replica::RelayRequest>& request = session.proxy.link_request->relay) {
+    if (relay_) relay_(std::move(passed), *request);
+    return drop(client);
+  }
   replica::ClientAddress address = session.address_of_streams();
   address.fd = passed->fd.get();
   links_.add(

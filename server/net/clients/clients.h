@@ -52,6 +52,9 @@ class Clients final : public ClientOwner {
   // proxies of other nodes are not handed over.
   using Pass = std::function<void(std::unique_ptr<PassedClient>)>;
   void pass_to(Pass pass) { pass_ = std::move(pass); }
+  // Receives the connections of standalone proxies that this node is to relay to a leader.
+  using Relay = std::function<void(std::unique_ptr<PassedClient>, const replica::RelayRequest&)>;
+  void relay_with(Relay relay) { relay_ = std::move(relay); }
 
   // These implement the calls of replica::Host. They ignore a session whose socket is already closed.
   void output_ready(replica::Session& session);
@@ -163,6 +166,7 @@ class Clients final : public ClientOwner {
   std::vector<char> sealed_input_;     // shared buffer for ciphertext; empty until the first TLS client connects
   std::deque<std::uint64_t> leaving_;  // numbers of the clients to be closed; some may be closed already
   Pass pass_;
+  Relay relay_;
   ClientEviction eviction_;
   // Closed clients, which are reported to the replica at the start of the next event loop iteration.
   std::vector<std::unique_ptr<Client>> gone_;

@@ -412,7 +412,7 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   if (asks_for_stream(*request.command)) stream_.cancel_replication();
   requests_.mark_answered(request.size);
   queue_.pop_front();
-  oldest_.since_ms = now_ms_;
+  oldest_.since_ms = answered_ms_ = now_ms_;
   oldest_.interrupted = oldest_.blocked = false;
   oldest_.rank = oldest_.doubted_term = 0;
   oldest_.retry_as.clear();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -144,6 +145,12 @@ class ProxiedConnection {
   [[nodiscard]] bool open() const { return phase_ == Phase::kOpen; }
   // Returns true while the next leader has yet to say which writes of the previous session have run.
   [[nodiscard]] bool awaits_outcome() const { return !abandoned_.empty(); }
+  // Returns true if one of those writes is a blocking pop, so that an element may be lost with its reply.
+  [[nodiscard]] bool awaits_outcome_of_pop() const;
+  // Answers those writes with INDOUBT, unless a leader has been found.
+  void give_up_outcome();
+  // Returns the time since which the client has waited for its next reply.
+  [[nodiscard]] std::uint64_t unanswered_since_ms() const { return std::max(waiting_since_ms_, answered_ms_); }
   [[nodiscard]] std::uint64_t term() const { return open() ? handshake_.term() : 0; }
   // Returns true if the node has said that it is no longer the leader, but has yet to answer some requests.
   [[nodiscard]] bool settling() const { return stream_.settled > 0 || stream_.successor.has_value(); }
@@ -370,6 +377,7 @@ class ProxiedConnection {
   std::deque<Request> abandoned_;
   Oldest oldest_;
   std::uint64_t waiting_since_ms_ = 0;  // when a request last arrived while all earlier ones were answered
+  std::uint64_t answered_ms_ = 0;       // when a request was last answered
   WriteSession session_;
   IdResends ids_;
   ReplyMatcher matcher_;

@@ -325,10 +325,21 @@ const ProxiedConnection::Request* ProxiedConnection::queue_next_waiting(resp::Re
   return &queue_.emplace_back(describe(command_of(parser.arguments()), parser.arguments(), parser.consumed()));
 }
 
-std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
-  if (open()) return 0;
+bool ProxiedConnection::awaits_outcome_of_pop() const {
+  return std::ranges::any_of(abandoned_, [](const Request& request) {
+    return request.in_doubt && request.recorded && !request.queued && commands::may_block(*request.command);
+  });
+}
+
+void ProxiedConnection::give_up_outcome() {
+  if (open()) return;
   session_.set_awaits_forwarding(false);
   answer_abandoned();
+}
+
+std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
+  if (open()) return 0;
+  give_up_outcome();
   const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
   auto parser = resp::RequestParser::without_limits();
   const std::size_t waiting = requests_.unanswered().size();

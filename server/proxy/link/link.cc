@@ -1,5 +1,6 @@
 #include "server/proxy/link/link.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/planted.h"
@@ -12,6 +13,7 @@ constexpr std::uint64_t kOlderReleaseKnown_ms = 1000;  // the node may be upgrad
 constexpr std::uint64_t kUnneededMax_ms = 60'000;
 constexpr std::uint64_t kFailureCounts_ms = 5000;  // longer than an attempt, and the wait before it
 constexpr std::size_t kIdleHandshakesMax = 64;
+constexpr std::uint64_t kEndRepeatsWithin_ms = 10'000;
 
 }  // namespace
 
@@ -40,6 +42,10 @@ void Link::step() {
   if (streams_ != nullptr && streams_->ended()) {
     was_silent_ = streams_->ended() == multiplex::End::kLinkSilent;
     enter(State::kDown);
+    // A direct link gets a second chance, because most links end with their node or by a passing fault.
+    const bool repeats = ended_ms_ && host_.now_ms() <= *ended_ms_ + kEndRepeatsWithin_ms;
+    ended_ms_ = host_.now_ms();
+    if (repeats || !route_.empty()) set_route(route_after(route_), "the link keeps breaking");
     if (was_silent_) {
       failure_ = {"it has been silent for too long"};
       failed_ms_ = host_.now_ms();
@@ -101,15 +107,35 @@ void Link::enter(State state) {
 
 void Link::fail(Failure failure) {
   enter(State::kDown);
-  failure_ = std::move(failure);
+  const bool is_refused = failure.kind == Failure::Kind::kRefused;
+  if (route_.empty() || is_refused || failure_.reason.empty()) failure_ = std::move(failure);
+  if (!is_refused) set_route(route_after(route_), failure_.reason);
   failed_ms_ = host_.now_ms();
   while (!waiters_.empty()) waiters_.front()->proceed();
 }
 
 void Link::connect() {
   enter(State::kOpening);
-  opening_.emplace(host_, address_, address_.empty() ? std::nullopt : credentials_.proof_for(shard_),
-                   protocol::OpenLink{name_});
+  if (std::ranges::find(routes_, route_) == routes_.end()) set_route(routes_.front(), "it does not answer");
+  opening_.emplace(host_, credentials_, route_, address_,
+                   address_.empty() ? std::nullopt : credentials_.proof_for(shard_), protocol::OpenLink{name_});
+}
+
+const std::string& Link::route_after(const std::string& route) const {
+  const auto found = std::ranges::find(routes_, route);
+  return found == routes_.end() || found + 1 == routes_.end() ? routes_.front() : *(found + 1);
+}
+
+void Link::set_route(std::string route, std::string reason) {
+  if (route_.empty()) detour_reason_ = std::move(reason);
+  route_ = std::move(route);
+}
+
+// The link keeps its name, so the node ends the earlier one before the clients return.
+void Link::reroute(std::string route, std::string reason) {
+  set_route(std::move(route), std::move(reason));
+  if (streams_ != nullptr) streams_->end(multiplex::End::kLinkBroken);
+  connect();
 }
 
 void Link::continue_opening() {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "server/multiplex/multiplexer.h"
 #include "server/proxy/host.h"
@@ -64,6 +65,16 @@ class Link {
   // Makes a mark follow the reads, unless `confirm` is empty.
   void confirm_with(Confirm confirm) { confirm_ = std::move(confirm); }
 
+  // A route is the address of a node that relays the link, or an empty string for a direct connection.
+  [[nodiscard]] const std::string& route() const { return route_; }
+  // Sets the routes that the link tries in turn when it fails. There must be one at least.
+  void set_routes(std::vector<std::string> routes) { routes_ = std::move(routes); }
+  [[nodiscard]] const std::string& route_after(const std::string& route) const;
+  // Ends the link, and opens it again on another route. Must not be called from a socket's callback.
+  void reroute(std::string route, std::string reason);
+  // Returns why the link has last left the direct route.
+  [[nodiscard]] const std::string& detour_reason() const { return detour_reason_; }
+
   // Call these in each event loop iteration, outside the sockets' callbacks: before and after the clients act.
   void step();
   void flush();
@@ -76,6 +87,7 @@ class Link {
   void connect();
   void continue_opening();
   void fail(Failure failure);
+  void set_route(std::string route, std::string reason);
   [[nodiscard]] bool admits_idle_waiter() const;
 
   Host& host_;
@@ -89,7 +101,12 @@ class Link {
   std::uint64_t needed_ms_ = host_.now_ms();
   Failure failure_;
   std::uint64_t failed_ms_ = 0;
-  bool was_silent_ = false;  // the last open link has ended in silence
+  bool was_silent_ = false;                // the last open link has ended in silence
+  std::optional<std::uint64_t> ended_ms_;  // when the last open link has ended by itself
+
+  std::vector<std::string> routes_{""};
+  std::string route_;
+  std::string detour_reason_;
 
   std::optional<Opening> opening_;                   // while it is kOpening
   std::unique_ptr<multiplex::Multiplexer> streams_;  // while it is kOpen

@@ -1,5 +1,7 @@
 #include "server/proxy/link/opening.h"
 
+#include <tuple>
+
 namespace redraft::proxy {
 namespace {
 
@@ -20,6 +22,20 @@ std::string explain_tls_error(const std::string& error) {
 Opening::Opening(Host& host, const std::string& address, std::optional<LinkProof> proof,
                  protocol::Handshake::Purpose purpose)
     : host_(host), proof_(std::move(proof)), handshake_{.purpose = purpose} {
+  connect(address);
+}
+
+Opening::Opening(Host& host, Credentials& credentials, const std::string& relay, const std::string& address,
+                 std::optional<LinkProof> proof, protocol::Handshake::Purpose purpose)
+    : host_(host), proof_(std::move(proof)), handshake_{.purpose = purpose}, is_relayed_(!relay.empty()) {
+  if (is_relayed_ && proof_) {
+    after_relay_.emplace(std::exchange(*proof_, credentials.proof_for_any_node()), handshake_);
+    handshake_.purpose = protocol::OpenRelay{address};
+  }
+  connect(is_relayed_ ? relay : address);
+}
+
+void Opening::connect(const std::string& address) {
   if (address.empty()) {
     connected(host_.connect_to_own_node());
     return;
@@ -63,7 +79,7 @@ void Opening::prove() {
     const std::string tls_error = socket_->tls_error();
     if (!tls_error.empty()) return fail({explain_tls_error(tls_error), Failure::Kind::kRefused});
     // A port with TLS closes a connection without it.
-    const bool may_need_tls = proof_ && proof_->awaits_challenge() && host_.settings().tls_version == 0;
+    const bool may_need_tls = !is_relayed_ && proof_ && proof_->awaits_challenge() && host_.settings().tls_version == 0;
     fail({may_need_tls ? "the connection was closed at once; a tls-port needs tls-cluster yes"
                        : "the connection was closed"});
   }
@@ -89,10 +105,14 @@ void Opening::take_reply(const std::string& reply) {
     state_ = State::kOlderRelease;
   } else if (is_challenge) {
     request_ = handshake();
-  } else if (verdict == Verdict::kPassed && protocol::parse_simple<protocol::Opened>(reply)) {
-    state_ = State::kProven;
-  } else {
+  } else if (verdict != Verdict::kPassed || !protocol::parse_simple<protocol::Opened>(reply)) {
     fail({"it refuses the link", Failure::Kind::kRefused});
+  } else if (after_relay_) {
+    std::tie(proof_, handshake_) = *std::exchange(after_relay_, std::nullopt);
+    entered_ms_ = host_.now_ms();
+    request_ = LinkProof::challenge_request(true);
+  } else {
+    state_ = State::kProven;
   }
 }
 
@@ -103,7 +123,8 @@ std::string Opening::handshake() const {
 void Opening::fail(Failure failure) {
   if (attempt_ != nullptr) attempt_->avoid_address();
   state_ = State::kFailed;
-  failure_ = std::move(failure);
+  // What the relay has refused says nothing about the final node.
+  failure_ = after_relay_ ? Failure{"the relay has failed: " + failure.reason} : std::move(failure);
 }
 
 }  // namespace redraft::proxy

@@ -31,6 +31,9 @@ class Opening final : private multiplex::ByteStream::Owner {
   // A link's name in `purpose` must outlive this object. An empty `address` is that of this process's node, which needs
   // no proof.
   Opening(Host& host, const std::string& address, std::optional<LinkProof> proof, protocol::Handshake::Purpose purpose);
+  // Goes through the node at `relay`, unless that is empty. `address` must outlive this object too.
+  Opening(Host& host, Credentials& credentials, const std::string& relay, const std::string& address,
+          std::optional<LinkProof> proof, protocol::Handshake::Purpose purpose);
 
   // Continues the exchange, and handles timeouts. Call it outside the sockets' callbacks.
   [[nodiscard]] State step();
@@ -46,6 +49,7 @@ class Opening final : private multiplex::ByteStream::Owner {
   void on_end(multiplex::End) override { has_closed_ = true; }
   void on_written() override {}
 
+  void connect(const std::string& address);
   void connected(std::unique_ptr<multiplex::Socket> socket);
   void prove();
   void take_reply(const std::string& reply);
@@ -54,7 +58,10 @@ class Opening final : private multiplex::ByteStream::Owner {
 
   Host& host_;
   std::optional<LinkProof> proof_;
-  const protocol::Handshake handshake_;
+  protocol::Handshake handshake_;
+  // The proof and the handshake for the final node, while the exchange with a relay is in progress.
+  std::optional<std::pair<LinkProof, protocol::Handshake>> after_relay_;
+  bool is_relayed_ = false;
   State state_ = State::kConnecting;
   std::uint64_t entered_ms_ = host_.now_ms();  // when the state began
   Failure failure_;

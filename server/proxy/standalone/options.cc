@@ -18,7 +18,8 @@ constexpr std::string_view kStandaloneUsage =
     "  --tls-port, --tls-cluster yes and the other tls-* directives            TLS for clients, and to the nodes\n"
     "  --http-port, --http-bind                                                /metrics, /livez and /readyz\n"
     "  --maxmemory         the most memory for the whole process; by default that of its container or machine\n"
-    "  --maxclients, --tcp-backlog, --tcp-keepalive, --proxy-retry-writes, --shutdown-timeout\n"
+    "  --maxclients, --tcp-backlog, --tcp-keepalive, --proxy-retry-writes, --proxy-indoubt-timeout\n"
+    "  --shutdown-timeout\n"
     "  --logfile, --loglevel, --log-format, --log-timestamp-format, --daemonize, --pidfile, --supervised\n";
 
 }  // namespace

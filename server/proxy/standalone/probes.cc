@@ -110,6 +110,7 @@ std::string Probes::metrics(const ProxyPort::Report& report) const {
       report.shards_in_outage);
   add("redraft_proxy_unreachable_nodes", "gauge", "The nodes that their peers reach, and the proxy does not.",
       report.unreachable_nodes);
+  add("redraft_proxy_detours", "gauge", "The leaders that the proxy reaches through another node.", report.detours);
   add("redraft_proxy_tls_reload_failed", "gauge", "Whether changed certificate files could not be loaded.",
       process_.tls_reload_error.empty() ? 0 : 1);
   page.family("redraft_proxy_certificate_expires_in_seconds", "gauge",

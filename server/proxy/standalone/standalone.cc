@@ -91,6 +91,7 @@ void Process::share_settings() {
                .client_auth = net::tls::client_auth_of(settings_),
                .leaders_by_tls = net::tls::peers_by_tls(settings_),
                .proxy_retries_writes = *settings_.find("proxy-retry-writes") == "yes",
+               .proxy_in_doubt_timeout_ms = std::stoull(*settings_.find("proxy-indoubt-timeout")),
                .maxclients = settings_.values().maxclients,
                .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
                .peer_addresses = std::make_shared<net::HostAddresses>()});

@@ -36,8 +36,14 @@ void MemberChecks::ask(bool is_idle) {
   std::set<std::string> wanted;
   for (const auto& [shard, leader] : upstream_.routes.others()) {
     leaders.insert(leader.address);
-    const auto found = others_.find(leader.address);
-    if (found != others_.end() && found->second.view()) wanted.merge(addresses_in(found->second.view()->live_members));
+  }
+  // The followers of a leader that does not answer are kept, because they can relay its link.
+  for (const auto& [address, query] : others_) {
+    const std::optional<View>& view = query.view();
+    if (!view) continue;
+    const auto leader = view->leader ? others_.find(view->leader->address) : others_.end();
+    const bool stands_in = leader != others_.end() && leaders.contains(leader->first) && !leader->second.view();
+    if (leaders.contains(address) || stands_in) wanted.merge(addresses_in(view->live_members));
   }
   wanted.insert(leaders.begin(), leaders.end());
   std::erase_if(others_, [&wanted](const auto& query) { return !wanted.contains(query.first); });
@@ -78,7 +84,7 @@ void MemberChecks::judge() {
     if (!unusable_.insert_or_assign(address, reason).second) continue;
     upstream_.host.log(LogLevel::kWarning, "The proxy cannot reach the node at " + address +
                                                ", although its peers can: " + reason +
-                                               ". Clients will get errors if that node becomes the leader");
+                                               ". If that node leads, clients depend on a relay through another node");
   }
 }
 

@@ -38,6 +38,7 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
   [[nodiscard]] std::uint64_t view_ms() const { return view_ms_; }
   // Returns the shortest time that a recent question has taken. Requires a view.
   [[nodiscard]] std::uint64_t round_trip_us() const { return round_trips_.shortest_us(); }
+  [[nodiscard]] std::uint64_t last_round_trip_us() const { return round_trips_.newest_us(); }
   // Returns why there is no view. The reason is empty until the first failure.
   [[nodiscard]] const Opening::Failure& failure() const { return failure_; }
   // Returns true if the last question has been unanswered for seconds.

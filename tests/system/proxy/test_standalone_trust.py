@@ -89,7 +89,7 @@ class Trust(unittest.TestCase):
             self.assertEqual(prove(connection, "WATCH", secret="of the nodes").value, b"WRONGNODE secret")
             self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
             self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
-            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 9)
+            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 10)
             self.assertTrue(connection.call("CLIENT", "PROXIED", "MISMATCH", "a", "b", "c").is_error)
             self.assertRegex(connection.call("GET", "k").value, b"^NOAUTH")
 
@@ -147,3 +147,42 @@ class Trust(unittest.TestCase):
         stream = self.stream()
         stream.greet()
         self.assertTrue(stream.proxied("SHARED").is_error)
+
+
+class Relays(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cluster = cls.enterClassContext(Cluster(options=["--cluster-secret", "of the nodes", "--proxy-secret", SECRET]))
+        cls.leader, (cls.follower, cls.other) = cluster.wait_leader(), cluster.followers()
+
+    def relay(self, node, port, **options):
+        connection = self.enterContext(node.connect())
+        return connection, prove(connection, "RELAY", f"127.0.0.1:{port}", **options).value
+
+    def test_a_follower_relays_only_to_its_leader_and_only_for_a_proxy(self):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            for node, port in ((self.follower, listener.getsockname()[1]), (self.follower, self.other.port),
+                               (self.leader, self.leader.port)):
+                self.assertRegex(self.relay(node, port)[1], b"^CLUSTERDOWN This node does not relay")
+        self.assertEqual(self.relay(self.follower, self.leader.port, secret="wrong")[1], b"WRONGNODE secret")
+        with self.follower.connect() as connection:
+            self.assertTrue(connection.call("CLIENT", "PROXIED", "LOCAL", "RELAY", f"127.0.0.1:{self.leader.port}").is_error)
+
+    def test_the_proxy_proves_itself_to_the_leader_and_is_not_logged_in(self):
+        connection, reply = self.relay(self.follower, self.leader.port)
+        self.assertRegex(reply, b"^RELAY")
+        self.assertRegex(connection.call("GET", "k").value, b"^NOAUTH")
+        self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
+        self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
+        self.assertEqual(connection.ask("CLIENT", "PROXIED", "VIEW")[0].split()[1], b"1")
+
+    def test_only_a_node_can_name_another_address(self):
+        with self.leader.connect() as connection:
+            self.assertTrue(connection.call("CLIENT", "PROXIED", "REMOTE", "RELAYED", "192.0.2.1:1", "00").is_error)
+            with self.leader.connect() as admin:
+                self.assertNotIn(b"192.0.2.1", admin.ask("CLIENT", "LIST"))
+
+    def test_the_directive_turns_relays_off(self):
+        with self.other.connect() as admin:
+            admin.ask("CONFIG", "SET", "leader-health-checks", "no")
+        self.assertRegex(self.relay(self.other, self.leader.port)[1], b"^CLUSTERDOWN This node does not relay")

@@ -24,7 +24,8 @@ void ClusterView::describe(const Session& session, resp::Writer& reply) const {
                  .home_nodes = list_home_nodes(session),
                  .live_members = list_live_members(session),
                  .confirms_marks = confirms_marks(),
-                 .leader_round_trip_us = leader_round_trip_us()}
+                 .leader_round_trip_us = leader_round_trip_us(),
+                 .relays = relays()}
       .write(reply);
 }
 
@@ -109,6 +110,20 @@ bool ClusterView::confirms_marks() const {
   if (settings_.values().read_mode != ReadMode::kReadIndex || group_.voters() > kVotersMax) return false;
   const raft::Raft* const raft = group_.raft();
   return raft == nullptr || group_.voters() == 0 || raft->configuration().is_voter(raft->id());
+}
+
+bool ClusterView::relays() const {
+  return group_.raft() != nullptr && !group_.removed() && !group_.drained() &&
+         *settings_.find("leader-health-checks") == "yes" && !proofs_.any_shard_lacks(Feature::kRelayedLinks);
+}
+
+bool ClusterView::relays_to(const Session& session, std::string_view address) const {
+  if (!relays() || address.empty()) return false;
+  if (address == leader_address(session)) return !group_.raft_leads();
+  return std::ranges::any_of(shard_network_.shards(), [&](ShardId shard) {
+    const std::optional<ShardNetwork::Endpoint> leader = shard_network_.leader_of(shard);
+    return leader && address == address_for(session, *leader);
+  });
 }
 
 std::uint64_t ClusterView::leader_round_trip_us() const {

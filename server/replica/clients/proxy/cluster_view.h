@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "resp/writer.h"
 #include "server/replica/clients/client_services.h"
@@ -26,6 +27,8 @@ class ClusterView {
   void describe(const Session& session, resp::Writer& reply) const;
   // Returns an empty string if no leader is known.
   [[nodiscard]] std::string leader_address(const Session& session) const;
+  // Returns true if this node is willing to relay to that address, which only a leader's can be.
+  [[nodiscard]] bool relays_to(const Session& session, std::string_view address) const;
 
  private:
   [[nodiscard]] std::optional<protocol::View::Leader> name_leader(const Session& session) const;
@@ -34,6 +37,7 @@ class ClusterView {
   [[nodiscard]] std::string list_home_nodes(const Session& session) const;
   [[nodiscard]] std::string list_live_members(const Session& session) const;
   [[nodiscard]] bool confirms_marks() const;
+  [[nodiscard]] bool relays() const;
   [[nodiscard]] std::uint64_t leader_round_trip_us() const;
   [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
 

@@ -62,7 +62,7 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
       closer_(closer),
       ready_(ready),
       reports_(services.now),
-      proofs_(services, shard_network, reports_),
+      proofs_(services, shard_network, reports_, view_),
       view_(services, shard_network, proofs_),
       publishers_(services, pushes, events),
       subscribers_(services, pubsub, pushes, events, closer, ready) {}
@@ -177,6 +177,7 @@ void ProxiedClients::serve_watcher(const Session& session, Arguments arguments, 
     reports_.update(session, question->report);
     return view_.describe(session, reply);
   }
+  if (protocol::parse<protocol::Ping>(arguments)) return reply.ok();
   const auto mismatch = protocol::parse<protocol::ReportMismatch>(arguments);
   if (!mismatch || session.proxy.watches) return reply.error("ERR syntax error");
   proofs_.note_mismatch(mismatch->expected_identity, mismatch->address, mismatch->reason);

@@ -10,6 +10,7 @@
 
 #include "base/hex.h"
 #include "base/planted.h"
+#include "server/replica/clients/proxy/cluster_view.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -29,14 +30,16 @@ std::optional<std::string_view> signature_for(const Session& session) {
 
 }  // namespace
 
-ProxyProofs::ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports)
+ProxyProofs::ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports,
+                         ClusterView& view)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
       peers_(services.peers),
       output_(services.output),
       shard_network_(shard_network),
-      reports_(reports) {}
+      reports_(reports),
+      view_(view) {}
 
 bool ProxyProofs::screen(Session& session, Arguments arguments) {
   const std::optional<protocol::Handshake> handshake = protocol::Handshake::parse(arguments);
@@ -53,12 +56,18 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     output_.answer(session, [&](resp::Writer& reply) { reply.simple(line); });
     return true;
   }
+  if (const auto* const relayed = handshake->as<protocol::Relayed>()) {
+    accept_relayed(session, *relayed, handshake->local);
+    return true;
+  }
   const bool is_own_proxy = session.address().peer == kProxySocketAddress;
   const bool is_proven = has_proof || is_own_proxy || session.address().on_link;
-  const bool asks_for_link = handshake->as<protocol::OpenLink>() != nullptr;
+  const auto* const relay = handshake->as<protocol::OpenRelay>();
+  const bool asks_for_link = handshake->as<protocol::OpenLink>() != nullptr || relay != nullptr;
   const bool asks_to_watch = handshake->as<protocol::WatchCluster>() != nullptr;
   // A standalone proxy's clients must be on its link, because that limits what it may do.
-  const bool is_allowed = is_from_standalone_proxy(identities) ? asks_for_link || asks_to_watch : !asks_to_watch;
+  const bool is_allowed =
+      is_from_standalone_proxy(identities) ? asks_for_link || asks_to_watch : !asks_to_watch && relay == nullptr;
   std::string_view error;
   if (!is_allowed || (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
     error = kNotAProxyError;
@@ -72,6 +81,9 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
   } else if (!is_proven && !expects_old_proxies()) {
     error = kNotAProxyError;
   }
+  if (error.empty() && relay != nullptr && !view_.relays_to(session, relay->leader)) {
+    error = "CLUSTERDOWN This node does not relay to that address";
+  }
   if (!has_proof || !error.empty()) session.proxy.proof.reset();
   if (asks_to_watch && error == text_of(protocol::Refusal::kWrongSecret)) reports_.refused(session, "secret");
   if (asks_to_watch && error == text_of(protocol::Refusal::kWrongLevel)) reports_.refused(session, "level");
@@ -79,8 +91,13 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
     return true;
   }
+  if (relay != nullptr) {
+    accept_link(session, protocol::OpenRelay::kName, {{}, {}, plan_relay(session, relay->leader)});
+    return true;
+  }
   if (asks_for_link) {
-    accept_link(session, {std::string(handshake->as<protocol::OpenLink>()->link_name), std::string(identities)});
+    accept_link(session, protocol::OpenLink::kName,
+                {std::string(handshake->as<protocol::OpenLink>()->link_name), std::string(identities)});
     return true;
   }
   if (asks_to_watch) {
@@ -103,11 +120,37 @@ void ProxyProofs::confirm_opened(Session& session, std::string_view purpose) {
 }
 
 // Any node accepts a link. Only the handshakes of its streams need the leader.
-void ProxyProofs::accept_link(Session& session, LinkRequest request) {
-  confirm_opened(session, protocol::OpenLink::kName);
+void ProxyProofs::accept_link(Session& session, std::string_view purpose, LinkRequest request) {
+  confirm_opened(session, purpose);
   session.proxy.link_request = std::make_unique<LinkRequest>(std::move(request));
   session.hold(Hold::kBecomingLink);
   session.notify_host_after_input = true;
+}
+
+RelayRequest ProxyProofs::plan_relay(const Session& session, std::string_view address) const {
+  const ClientAddress& proxy = session.address();
+  const std::string signature = sign_relayed(proxy.peer);
+  return {.address = std::string(address),
+          .preface = protocol::encode(protocol::Handshake{proxy.loopback, protocol::Relayed{proxy.peer, signature}}),
+          .own_leader = address == view_.leader_address(session) ? group_.raft()->leader().value : 0};
+}
+
+// The proxy must gain nothing from the relaying node's address or certificate.
+void ProxyProofs::accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local) {
+  session.authenticated = false;
+  if (!is_local) session.mark_remote();
+  // Hashes are compared, so that the time of the comparison reveals nothing of the signature.
+  if (local::password_hash(relayed.signature) != local::password_hash(sign_relayed(relayed.proxy))) {
+    return output_.answer(session, [](resp::Writer& reply) { reply.error(kNotAProxyError); });
+  }
+  // A loopback address of the relaying node's machine would mislead on another machine.
+  if (!is_local || session.address().loopback) {
+    session.set_client_address(relayed.proxy, std::string(session.address().local));
+  }
+}
+
+std::string ProxyProofs::sign_relayed(std::string_view proxy) const {
+  return local::proxy_signature(settings_.values().cluster_secret, fmt::format("relayed {}", proxy));
 }
 
 // Returns the error, or replaces the session's challenge by this node's own signature. The proxy signs first, so that a

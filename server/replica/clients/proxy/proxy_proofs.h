@@ -16,13 +16,16 @@
 
 namespace redraft::replica {
 
+class ClusterView;
+
 // The node's side of the exchange in which a proxy and a node prove to each other which cluster and shard they
 // belong to (docs/internals/proxy-protocol.md). Only this class makes a session a proxied one.
 class ProxyProofs {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports);
+  ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports,
+              ClusterView& view);
 
   // Examines a CLIENT PROXIED before it is dispatched, and returns true if that has answered it.
   [[nodiscard]] bool screen(Session& session, Arguments arguments);
@@ -35,14 +38,17 @@ class ProxyProofs {
   // These serve CLIENT PROXIED VIEW and MISMATCH.
   [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
+  [[nodiscard]] bool any_shard_lacks(Feature feature) const;
   [[nodiscard]] bool expects_old_proxies() const { return any_shard_lacks(Feature::kProxyProofs); }
 
  private:
   [[nodiscard]] std::string_view check_proof(Session& session, const protocol::Proof& proof) const;
-  [[nodiscard]] bool any_shard_lacks(Feature feature) const;
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
   void confirm_opened(Session& session, std::string_view purpose);
-  void accept_link(Session& session, LinkRequest request);
+  void accept_link(Session& session, std::string_view purpose, LinkRequest request);
+  [[nodiscard]] RelayRequest plan_relay(const Session& session, std::string_view address) const;
+  void accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local);
+  [[nodiscard]] std::string sign_relayed(std::string_view proxy) const;
 
   const Settings& settings_;
   Host& host_;
@@ -51,6 +57,7 @@ class ProxyProofs {
   ClientOutput& output_;
   const ShardNetwork& shard_network_;
   ProxyReports& reports_;
+  const ClusterView& view_;
 };
 
 }  // namespace redraft::replica

@@ -46,6 +46,10 @@ void ProxyReports::refused(const Session& session, std::string_view reason) {
   if (refused_.size() < kRefusedMax || refused_.contains(host)) refused_[host] = {reason, now_.monotonic_us};
 }
 
+bool ProxyReports::has_heard_any_since(std::uint64_t since_us) const {
+  return std::ranges::any_of(proxies_, [since_us](const auto& proxy) { return proxy.second.heard_us > since_us; });
+}
+
 std::vector<std::string> ProxyReports::lines() const {
   std::vector<std::string> lines;
   for (const auto& [session, proxy] : proxies_) {

@@ -25,6 +25,7 @@ class ProxyReports {
   // `reason` must be a constant.
   void refused(const Session& session, std::string_view reason);
 
+  [[nodiscard]] bool has_heard_any_since(std::uint64_t since_us) const;
   // Returns "name=value,..." for each proxy.
   [[nodiscard]] std::vector<std::string> lines() const;
 
