@@ -80,6 +80,7 @@ class Diagnosis {
       of_cluster_ = false;
       check_settings();
       check_lifecycle();
+      check_paths();
       check_identity();
       check_halt();
       check_resources();
@@ -226,6 +227,11 @@ class Diagnosis {
             fmt::format("Restart the node when its maintenance is done, before you stop another one. {}",
                         spare < 0 ? "Without it there is no quorum, so do not stop it now."
                                   : "It is not ready, and does not count as spare."));
+      } else if (!member.degraded_reason.empty()) {
+        add(Severity::kWarning, fmt::format("{} is degraded: {}.", name_of(member), member.degraded_reason),
+            fmt::format("Check that machine and its network. {}",
+                        member.leads ? "Clients are slow while it leads: try redraft-admin leader transfer."
+                                     : "The cluster works without waiting for it."));
       } else if (member.receives_snapshot) {
         add(Severity::kNote, name_of(member) + " is receiving a snapshot.",
             "No action is needed. The Raft log no longer has the entries that the node lacks.");
@@ -239,6 +245,16 @@ class Diagnosis {
         add(Severity::kNote, name_of(member) + " is a learner and does not vote.",
             "A new node becomes a voter when it has caught up. A demoted one needs redraft-admin member promote.");
       }
+    }
+  }
+
+  void check_paths() {
+    for (const Member& member : members_) {
+      if (member.degraded_path.empty()) continue;
+      add(Severity::kWarning,
+          fmt::format("This node has a degraded path to node {} ({}): {}.", member.id, member.address,
+                      member.degraded_path),
+          "Check the network between the two machines.");
     }
   }
 

@@ -40,6 +40,9 @@ std::vector<Member> members_of(const Info& info) {
     member.commit = member.report->part("commit");
     member.drained = member.up && member.figure("drained") != 0;
     member.impaired = member.up && member.figure("impaired") != 0;
+    if (!member.up) continue;
+    member.degraded_reason = member.report->part("degraded_reason");
+    member.degraded_path = member.report->part("degraded_path");
   }
   return members;
 }

@@ -60,6 +60,8 @@ void add_peers(const Info& info, Exposition& page) {
   peers("redraft_peer_up", "Whether a peer is reachable.", [](const Member& m) { return m.up ? 1 : 0; });
   peers("redraft_peer_round_trip_seconds", "Last measured round-trip time to a peer.",
         [](const Member& m) { return m.round_trip_s; });
+  peers("redraft_peer_path_degraded", "Whether the path to a peer has more delay or loss than the other paths.",
+        [](const Member& m) { return m.degraded_path.empty() ? 0 : 1; });
   peers("redraft_peer_lag_entries", "Committed log entries that a peer had not applied a second ago.",
         [&](const Member& m) { return std::max(0.0, committed - m.applied_index); });
   peers("redraft_peer_receiving_snapshot", "On the leader: whether a peer is receiving a snapshot.",

@@ -15,8 +15,9 @@ namespace {
 
 // The upper bound on the time between two samples of the event loop. A stall is noticed after two samples. Shorter
 // stalls need no keepalives: Raft's clock advances by up to 30 ms in each event loop iteration, so Raft's own
-// heartbeats are hardly late.
-constexpr std::uint64_t kSamplePeriodMax_us = 25'000;
+// heartbeats are hardly late. The odd number spreads the samples over the round periods at which machines throttle.
+constexpr std::uint64_t kSamplePeriodMax_us = 23'607;
+constexpr std::chrono::milliseconds kTimerIsLate{4};
 
 // A crashing process waits this long for its last frame to be sent.
 constexpr int kLastFrameWait_ms = 250;
@@ -36,7 +37,7 @@ clockid_t cpu_clock_of_this_thread() {
 void KeepaliveThread::set_keepalives(std::vector<replica::Keepalive> keepalives) {
   const std::lock_guard lock(mutex_);
   keepalives_ = std::move(keepalives);
-  if (thread_.joinable() || stopped_ || keepalives_.empty() || options_.limit_us == 0) return;
+  if (thread_.joinable() || stopped_ || keepalives_.empty()) return;
   watch_this_thread();
   thread_ = std::thread([this] {
     ++keepalive_threads;
@@ -85,6 +86,16 @@ void KeepaliveThread::serve_last_frame() {
   if (network_.try_send_keepalives(frames)) last_frame_is_due = false;
 }
 
+// The times are fixed in advance, so the share of late wakeups estimates the share of time in which nothing could run.
+KeepaliveThread::Clock::time_point KeepaliveThread::note_wakeup(Clock::time_point due,
+                                                                std::chrono::microseconds period) {
+  for (const Clock::time_point now = Clock::now(); due <= now; due += period) {
+    ++timers_;
+    if (now - due > kTimerIsLate) ++late_timers_;
+  }
+  return due;
+}
+
 void KeepaliveThread::run() {
   using State = StallDetector::State;
   const std::chrono::microseconds period(std::min(options_.interval_us / 2, kSamplePeriodMax_us));
@@ -93,8 +104,11 @@ void KeepaliveThread::run() {
   bool covering = false;  // keepalives were sent during the current stall, and the log does not say so yet
 
   std::unique_lock lock(mutex_);
-  while (!wake_.wait_for(lock, period, [this] { return stopped_; })) {
+  Clock::time_point due = Clock::now() + period;
+  while (!wake_.wait_until(lock, due, [this] { return stopped_; })) {
+    due = note_wakeup(due, period);
     if (last_frame_is_due) serve_last_frame();
+    if (options_.limit_us == 0) continue;
     const std::uint64_t stalled_us = detector.stalled_us();
     const StallDetector::Sample now = sample();
     const State state = detector.observe(now);

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
@@ -44,18 +45,30 @@ class KeepaliveThread {
   // Records that the event loop has just handled its peers' messages.
   void note_progress() { progress_.store(progress_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed); }
 
+  // Adds the thread's wakeups. It has almost no work, so a late one shows that the process was kept from running.
+  void count_timers(replica::CpuCounters& counters) const {
+    counters.late_timers = late_timers_.load();
+    counters.timers = timers_.load();
+  }
+
   // Has the keepalive thread, if there is one, send `frame` to the peers that take it, and waits briefly for that. For
   // the handler of a fatal signal, on any thread. `frame` must stay valid until the process ends.
   static void send_last_frame(std::string_view frame);
 
  private:
+  using Clock = std::chrono::steady_clock;
+
   void run();
   void serve_last_frame();
+  // Counts the wakeups that were due by now, and returns the time of the next one.
+  [[nodiscard]] Clock::time_point note_wakeup(Clock::time_point due, std::chrono::microseconds period);
   [[nodiscard]] StallDetector::Sample sample() const;
 
   PeerNetwork& network_;
   const Options options_;
   std::atomic<std::uint64_t> progress_{0};
+  std::atomic<std::uint64_t> timers_{0};
+  std::atomic<std::uint64_t> late_timers_{0};
   // CPU-time clock of the event loop's thread; set before the keepalive thread starts.
   std::atomic<clockid_t> loop_clock_{0};
 

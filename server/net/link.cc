@@ -9,6 +9,7 @@
 #include <memory>
 #include <string_view>
 #include <utility>
+#include "server/net/tcp_counters.h"
 
 namespace redraft::net {
 namespace {
@@ -76,6 +77,11 @@ Link::Link(replica::LinkId id, UniqueStream socket, const Scratch& scratch, cons
 
 std::string Link::local_host() const {
   return socket_ == nullptr ? std::string() : host_by(uv_tcp_getsockname, socket_->tcp);
+}
+
+replica::LinkCounters Link::counters() const {
+  uv_os_fd_t fd = -1;
+  return socket_ != nullptr && uv_fileno(&socket_->handle, &fd) == 0 ? read_tcp_counters(fd) : replica::LinkCounters{};
 }
 
 std::string Link::remote_host() const {

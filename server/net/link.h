@@ -51,6 +51,7 @@ class Link {
   // The address of this end, and of the other, without the port; empty if the system does not say.
   [[nodiscard]] std::string local_host() const;
   [[nodiscard]] std::string remote_host() const;
+  [[nodiscard]] replica::LinkCounters counters() const;
   // Closes the socket and drops what is unsent; `down` is not called.
   void close();
 

@@ -186,6 +186,12 @@ std::size_t PeerNetwork::unsent_bytes(replica::LinkId id) const {
   return found == connections_.end() ? 0 : found->second.link->unsent_bytes();
 }
 
+replica::LinkCounters PeerNetwork::counters(replica::LinkId id) const {
+  const std::lock_guard lock(lock_);
+  const auto found = connections_.find(id);
+  return found == connections_.end() ? replica::LinkCounters{} : found->second.link->counters();
+}
+
 void PeerNetwork::close_link(replica::LinkId id) {
   const std::lock_guard lock(lock_);
   const auto found = connections_.find(id);

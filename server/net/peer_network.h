@@ -83,6 +83,7 @@ class PeerNetwork {
   void set_peers(std::span<const replica::PeerAddress> peers);
   [[nodiscard]] bool send(replica::LinkId link, replica::Frame frame);
   [[nodiscard]] std::size_t unsent_bytes(replica::LinkId link) const;
+  [[nodiscard]] replica::LinkCounters counters(replica::LinkId link) const;
   // Drops the link with everything that arrived on it and was not taken; no LinkDown follows.
   void close_link(replica::LinkId link);
   // The address of this end, and of the other, without the port; empty if the link is gone.

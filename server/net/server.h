@@ -20,6 +20,7 @@
 #include "server/net/clients/clients.h"
 #include "server/net/clients/tls_handshakes.h"
 #include "server/net/clock.h"
+#include "server/net/cpu_monitor.h"
 #include "server/net/disk_threads.h"
 #include "server/net/disk_use.h"
 #include "server/net/doorbell.h"
@@ -113,6 +114,15 @@ class Server final : public replica::Host, private ClientSink {
   std::string remote_host(replica::LinkId link) const override { return peers_.remote_host(link); }
   bool has_address(const std::string& host) const override { return is_address_here(host); }
   std::string dial_trouble(std::uint64_t node) const override { return peers_.dial_trouble(node); }
+  replica::LinkCounters link_counters(replica::LinkId link) const override { return peers_.counters(link); }
+  replica::CpuCounters read_cpu_counters() override {
+    replica::CpuCounters counters = cpu_.read_counters();
+    keepalive_.count_timers(counters);
+    return counters;
+  }
+  void start_cpu_trial() override { cpu_.start_trial(); }
+  std::optional<std::uint64_t> take_cpu_trial() override { return cpu_.take_trial(); }
+  std::uint64_t take_unreachable_leader() override { return take_unreachable_leader_(); }
   bool call(replica::ServerCall call) override;
   void follow_source(const std::string& source, std::uint32_t databases) override {
     replica_of_.follow(source, databases);
@@ -217,6 +227,7 @@ class Server final : public replica::Host, private ClientSink {
   BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};
   ServerCalls calls_;
   DiskUse disk_use_;
+  CpuMonitor cpu_;
   WakeTimer timer_;
   UniqueHandle<uv_poll_t> peer_poll_;
   UniqueHandle<uv_check_t> turn_end_;

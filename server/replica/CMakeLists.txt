@@ -44,7 +44,7 @@ target_link_libraries(disk PUBLIC state wal snapshot raft basics PRIVATE fmt::fm
 # Links to the other nodes, and who is a member.
 add_library(peers
   peers/address_book.cc peers/admission.cc peers/advertised_address.cc peers/bootstrap.cc peers/joining.cc
-  peers/fence.cc peers/founding.cc peers/mismatches.cc
+  peers/fence.cc peers/founding.cc peers/mismatches.cc peers/path_monitor.cc
   peers/link_errors.cc peers/link_table.cc peers/member_address.cc peers/member_rules.cc peers/membership.cc
   peers/membership_channel.cc peers/peers.cc peers/peers_handshake.cc peers/shard_handshake.cc peers/shard_links.cc)
 target_link_libraries(peers PUBLIC settings commands raft wal basics PRIVATE OpenSSL::Crypto fmt::fmt)

@@ -64,6 +64,22 @@ struct PeerAddress {
   friend bool operator==(const PeerAddress&, const PeerAddress&) = default;
 };
 
+// What the kernel has counted on one peer connection.
+struct LinkCounters {
+  std::uint64_t sent_segments = 0;
+  std::uint64_t lost_segments = 0;  // those that were retransmitted, and had not just been late
+  std::uint64_t bytes = 0;          // sent and received
+};
+
+// How this process has been scheduled since it started.
+struct CpuCounters {
+  std::uint64_t timers = 0;       // the wakeups that a thread with almost no work has asked for
+  std::uint64_t late_timers = 0;  // those that came late or not at all
+  std::uint64_t running_us = 0;   // the time in which the event loop has run
+  std::uint64_t waiting_us = 0;   // the time in which it has waited for a CPU
+  std::uint64_t process_us = 0;   // the CPU time of all threads
+};
+
 // The state that a read saw: that of entry `index`, or in the middle of its apply that after so many of its commands.
 struct ReadPlace {
   static constexpr std::uint64_t kWhole = ~std::uint64_t{0};
@@ -100,6 +116,7 @@ class Host {
   // Bytes handed to `send` and not yet taken by the kernel: the per-peer budget looks at it.
   [[nodiscard]] virtual std::size_t unsent_bytes(LinkId link) const = 0;
   virtual void close_link(LinkId link) = 0;
+  [[nodiscard]] virtual LinkCounters link_counters(LinkId) const { return {}; }
   // Replaces the frames that the host may send by itself, at any time, while the replica is busy and does not call
   // `pump` (docs/internals/decisions/0020-keepalives.md). Some of the links may be closed by then.
   virtual void set_keepalives(std::vector<Keepalive> /*keepalives*/) {}
@@ -112,6 +129,15 @@ class Host {
   [[nodiscard]] virtual bool has_address(const std::string& /*host*/) const { return true; }
   // Why the last attempt to reach that peer failed, as words for the operator; empty if this host does not say.
   [[nodiscard]] virtual std::string dial_trouble(std::uint64_t /*node*/) const { return {}; }
+
+  // The health of the machine (docs/internals/decisions/0041-degraded-nodes.md).
+  [[nodiscard]] virtual CpuCounters read_cpu_counters() { return {}; }
+  // Starts to measure how much of a CPU this process could get, with a thread that spins for a moment.
+  virtual void start_cpu_trial() {}
+  // Returns that share in percent, once, when the trial has ended.
+  [[nodiscard]] virtual std::optional<std::uint64_t> take_cpu_trial() { return std::nullopt; }
+  // Returns the id of this node's leader if a relay has failed to connect to it since the last call, or else 0.
+  [[nodiscard]] virtual std::uint64_t take_unreachable_leader() { return 0; }
 
   // Calls another server of Redis's protocol; `Replica::call_done` follows. False when this host reaches none.
   [[nodiscard]] virtual bool call(ServerCall) { return false; }

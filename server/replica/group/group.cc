@@ -422,31 +422,33 @@ PeerStatus Group::status() {
   const std::uint64_t clock_ms = holds_term() ? clock_.read_ms(now_) : clock_.known_ms(now_);
   const local::Histogram& commits = timings_.latency().stage(local::LatencyMonitor::Stage::kCommit);
   recent_commits_.update(commits, now_.monotonic_us);
-  return {.wall_ms = now_.wall_ms,
-          .applied_index = state_.applied().value,
-          .clock_ms = clock_ms,
-          .unapplied_bytes = log_.committed().bytes(),
-          .sent_us = now_.monotonic_us,
-          .memory_bytes = machine_memory_.process().resident_bytes,
-          .disk_bytes = machine_memory_.process().disk_bytes,
-          .disk_free_bytes = machine_memory_.process().disk_free_bytes,
-          .commands = statistics_.commands.total,
-          .commits = commits.count(),
-          .commits_us = commits.sum(),
-          .tls_port = peers_.tls_port_of(self_.node),
-          .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U,
-          .leader_priority = fit_to_lead() ? settings_.values().leader_priority : 0,
-          .version = pack_text(kRedraftVersion),
-          .commit = pack_text(kRedraftCommit),
-          .http_port = machine_memory_.process().public_http_port,
-          .snapshot_s = machine_memory_.process().snapshot_s,
-          .commit_p50_us = recent_commits_.p50(),
-          .commit_p99_us = recent_commits_.p99(),
-          .drained = drained() ? 1U : 0U,
-          .impaired = impaired() ? 1U : 0U,
-          .script_memory_bytes = machine_memory_.script_bytes(),
-          .data_bytes_max = machine_memory_.data_max() % MachineMemory::kUnlimited,
-          .capacity_bytes = machine_memory_.known() ? machine_memory_.capacity() : 0};
+  PeerStatus status{.wall_ms = now_.wall_ms,
+                    .applied_index = state_.applied().value,
+                    .clock_ms = clock_ms,
+                    .unapplied_bytes = log_.committed().bytes(),
+                    .sent_us = now_.monotonic_us,
+                    .memory_bytes = machine_memory_.process().resident_bytes,
+                    .disk_bytes = machine_memory_.process().disk_bytes,
+                    .disk_free_bytes = machine_memory_.process().disk_free_bytes,
+                    .commands = statistics_.commands.total,
+                    .commits = commits.count(),
+                    .commits_us = commits.sum(),
+                    .tls_port = peers_.tls_port_of(self_.node),
+                    .blank = raft()->may_vote() && raft()->last_index().value == 0 ? 1U : 0U,
+                    .leader_priority = fit_to_lead() ? settings_.values().leader_priority : 0,
+                    .version = pack_text(kRedraftVersion),
+                    .commit = pack_text(kRedraftCommit),
+                    .http_port = machine_memory_.process().public_http_port,
+                    .snapshot_s = machine_memory_.process().snapshot_s,
+                    .commit_p50_us = recent_commits_.p50(),
+                    .commit_p99_us = recent_commits_.p99(),
+                    .drained = drained() ? 1U : 0U,
+                    .impaired = impaired() ? 1U : 0U,
+                    .script_memory_bytes = machine_memory_.script_bytes(),
+                    .data_bytes_max = machine_memory_.data_max() % MachineMemory::kUnlimited,
+                    .capacity_bytes = machine_memory_.known() ? machine_memory_.capacity() : 0};
+  complete_status_(status);
+  return status;
 }
 
 void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string digest) {

@@ -140,6 +140,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] bool removed() const { return removed_; }
   // A node that is shutting down does not ask for leadership.
   void set_stopping(bool stopping) { stopping_ = stopping; }
+  // Lets the node add what the group does not know to each result of `status`.
+  void complete_status_with(std::function<void(PeerStatus&)> complete) { complete_status_ = std::move(complete); }
   // A drained node leads only if no other node can (raft::Drained). Both functions need Raft to be running.
   void set_drained(bool drained) { feed(raft::Drained{raft()->id(), drained}); }
   [[nodiscard]] bool drained() const { return raft()->is_drained(raft()->id()); }
@@ -354,6 +356,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   bool seeding_ = false;        // this leader has proposed the cluster's initial settings and users
   bool removed_ = false;        // this node was removed from its cluster
   bool stopping_ = false;
+  std::function<void(PeerStatus&)> complete_status_ = [](PeerStatus&) {};
 
   bool applying_ = false;
   bool installing_ = false;           // a received snapshot is to be swapped in between two entries

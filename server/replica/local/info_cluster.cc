@@ -184,6 +184,10 @@ void Info::nodes() {
     add("drained", member.drained ? 1 : 0);
     add("impaired", member.impaired ? 1 : 0);
     line += ",version=" + member.version + ",commit=" + member.commit;
+    if (!member.degraded.empty()) {
+      line.append(",degraded=").append(member.degraded).append(",degraded_reason=").append(member.degraded_reason);
+    }
+    if (!member.degraded_path.empty()) line += ",degraded_path=" + member.degraded_path;
     field("node" + std::to_string(member.node), line);
   }
 }

@@ -57,6 +57,9 @@ struct MemberView {
   std::uint64_t commit_p99_us = 0;
   bool drained = false;
   bool impaired = false;
+  std::string_view degraded;  // the name of a Symptom, or empty
+  std::string degraded_reason;
+  std::string degraded_path;  // what is wrong with the path from this node, or empty
 };
 
 struct DatabaseView {

@@ -23,7 +23,7 @@ bool LeaderSpread::volunteers() const {
   const StateMachine& state = group.state();
   if (cut_off_us_ != 0 && node_.now().monotonic_us < cut_off_us_ + kForgetSpreadTransfers_us) return false;
   return *node_.settings().find("leader-spread") == "yes" && node_.phase() != Phase::kStopping && !group.removed() &&
-         !group.halted() && !group.diverged() && !group.disk_full() &&
+         !group.halted() && !group.diverged() && !group.disk_full() && !node_.avoids_leading() &&
          state.applied() >= std::min(state.log_end(), group.raft()->commit_index());
 }
 

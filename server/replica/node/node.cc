@@ -31,6 +31,10 @@ Node::Node(Settings& settings, Host& host, std::uint64_t seed, Time now)
                [this] { return member_.no_leader_reason(); }) {
   statistics_.per_command.resize(commands::kCommandIdsEnd);
   statistics_.last_save_s = now.wall_ms / 1000;
+  group_.complete_status_with([this](PeerStatus& status) {
+    health_.add_to(status);
+    if (avoids_leading()) status.leader_priority = 0;
+  });
   membership_.on_other_group([this](std::uint64_t session, const MemberAddress& address) {
     control_plane_.commands().meet(
         address, [this, session](const std::string& error) { member_.answer_change(session, error); });
@@ -73,7 +77,9 @@ void Node::advance(Time now) {
   clients_.tick_budget();
   member_.bootstrap_again_if_lost();
   group_.set_stopping(phase_ == Phase::kStopping);
+  health_.tick();
   peers_.send_status(group_.status());
+  degraded_leader_.tick();
   follow_leader_priority();
   shard_services_.tick();
 }
@@ -178,6 +184,7 @@ void Node::sample_statistics() {
   const std::uint64_t elapsed = now_.monotonic_us - last_sample_us_;
   if (elapsed < kSampleInterval_us) return;
   last_sample_us_ = now_.monotonic_us;
+  peers_.paths().probe(now_.monotonic_us);
   for (Statistics::Rate* rate : {&statistics_.commands, &statistics_.bytes_in, &statistics_.bytes_out,
                                  &statistics_.batches, &statistics_.batched_commands, &statistics_.read_rounds,
                                  &statistics_.syncs, &statistics_.turns, &statistics_.turns_us}) {
@@ -231,6 +238,7 @@ void Node::peer_refused(std::uint64_t node) {
 
 void Node::peer_status(std::uint64_t node, const PeerStatus& status) {
   group_.peer_status(node, status);
+  health_.receive_status(status);
   clients_.events().heard(node);
   if (!group_.applying()) actions_.publish_leader();  // the status has the peer's TLS port
 }

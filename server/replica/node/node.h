@@ -11,6 +11,8 @@
 #include "server/replica/metrics/timings.h"
 #include "server/replica/node/bootstrap_commands.h"
 #include "server/replica/node/cluster_member.h"
+#include "server/replica/node/degraded_leader.h"
+#include "server/replica/node/health_check.h"
 #include "server/replica/node/leader_priority.h"
 #include "server/replica/node/maintenance.h"
 #include "server/replica/node/node_actions.h"
@@ -71,6 +73,8 @@ class Node final : public Peers::Listener {
   [[nodiscard]] ShardServices& shard_services() { return shard_services_; }
   [[nodiscard]] SkipRequests& skip_requests() { return skip_requests_; }
   [[nodiscard]] BootstrapCommands& bootstrap_commands() { return bootstrap_commands_; }
+  [[nodiscard]] const HealthCheck& health() const { return health_; }
+  [[nodiscard]] bool avoids_leading() const { return degraded_leader_.avoids_leading(); }
 
   // Called when a setting has changed this node's advertised address or hostname.
   void announce() { member_.announce(); }
@@ -139,6 +143,8 @@ class Node final : public Peers::Listener {
   CommitProtocol commit_protocol_{settings_, host_, group_, control_plane_.network(), now_};
   ClientLayer clients_;
   LeaderPriority leader_priority_;
+  HealthCheck health_{*this};
+  DegradedLeader degraded_leader_{*this};
   Maintenance maintenance_{*this, actions_};
   SkipRequests skip_requests_{group_.poison(), clients_};
   ShardServices shard_services_{*this};

@@ -28,6 +28,10 @@ void show_report(const PeerStatus& status, local::MemberView& shown) {
   shown.commit_p99_us = status.commit_p99_us;
   shown.drained = status.drained != 0;
   shown.impaired = status.impaired != 0;
+  const Symptom symptom{static_cast<Symptom::Kind>(status.degraded), status.degraded_figure,
+                        status.degraded_peer_figure};
+  shown.degraded = symptom.name();
+  shown.degraded_reason = symptom.describe();
 }
 
 local::Shard shown_shard(const ShardDescription& description, ShardHealth health = ShardHealth::kUp) {
@@ -233,6 +237,7 @@ void NodeViews::view_raft(local::NodeView& view) const {
     show_report(shown.self ? node_.group().status() : link.status, shown);
     shown.level = shown.self ? std::uint32_t{commands::kNewestLevel} : link.features;
     shown.round_trip_us = link.round_trip_us;
+    shown.degraded_path = node_.health().verdict_on_path(member.id.value).describe();
     if (shown.self) {
       shown.match_index = view.last_index;
       continue;

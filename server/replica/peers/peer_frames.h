@@ -33,6 +33,7 @@ enum FrameKind : char {
   kPoisonReads = 24,     // group/poison/poison_reads.cc; from feature level 4
   kIdentityReport = 25,  // shards/map/identity_check.cc; from feature level 4
   kDrain = 30,           // CLUSTER DRAIN for the receiver: u8 drained; from feature level 4
+  kProbe = 31,           // peers/path_monitor.cc, on the bulk lane; from feature level 6
   // The following frames are sent only on links between shards, where no others follow the handshake.
   kShardMessage = 21,    // a whole message (shards/link/shard_envelope.h)
   kShardPiece = 22,      // a part of a message

@@ -45,6 +45,22 @@ struct PeerStatus {
   std::uint64_t script_memory_bytes = 0;  // what one script may take on this node
   std::uint64_t data_bytes_max = 0;       // the data that this node can hold; 0 if there is no limit
   std::uint64_t capacity_bytes = 0;       // the same for the data and one request together
+
+  // The sender's health in its last second (node/health_check.h).
+  std::uint64_t paused_percent = 0;   // of the time, in which the process could not run
+  std::uint64_t waiting_percent = 0;  // of the time, in which the event loop waited for a CPU
+  std::uint64_t quorum_delay_us = 0;  // PathQuality of the best paths that make a quorum
+  std::uint64_t quorum_loss_ppm = 0;
+  std::uint64_t overloaded = 0;          // 1 if the sender's load or pauses could explain delay and loss
+  std::uint64_t cpu_needed_percent = 0;  // a leader asks for a CPU trial, and a successor must reach this result
+  std::uint64_t cpu_trial_percent = 0;   // the result of a trial that has just ended
+  std::uint64_t unreachable_leader = 0;  // the id of a leader to whose client port a relay has just failed to connect
+  std::uint64_t degraded = 0;            // a Symptom::Kind, with its two figures
+  std::uint64_t degraded_figure = 0;
+  std::uint64_t degraded_peer_figure = 0;
+  // What the sender has measured on its path to the receiver.
+  std::uint64_t path_baseline_us = 0;
+  std::uint64_t path_loss_ppm = 0;
 };
 
 // Encodes up to eight characters as one field.
@@ -63,16 +79,45 @@ struct PeerStatus {
 }
 
 // The order of the fields in a frame. Each takes eight bytes.
-inline constexpr auto kStatusFields =
-    std::to_array({&PeerStatus::wall_ms,         &PeerStatus::applied_index, &PeerStatus::clock_ms,
-                   &PeerStatus::unapplied_bytes, &PeerStatus::sent_us,       &PeerStatus::echo_us,
-                   &PeerStatus::memory_bytes,    &PeerStatus::disk_bytes,    &PeerStatus::disk_free_bytes,
-                   &PeerStatus::commands,        &PeerStatus::commits,       &PeerStatus::commits_us,
-                   &PeerStatus::tls_port,        &PeerStatus::blank,         &PeerStatus::leader_priority,
-                   &PeerStatus::version,         &PeerStatus::commit,        &PeerStatus::http_port,
-                   &PeerStatus::snapshot_s,      &PeerStatus::commit_p50_us, &PeerStatus::commit_p99_us,
-                   &PeerStatus::drained,         &PeerStatus::impaired,      &PeerStatus::script_memory_bytes,
-                   &PeerStatus::data_bytes_max,  &PeerStatus::capacity_bytes});
+inline constexpr auto kStatusFields = std::to_array({&PeerStatus::wall_ms,
+                                                     &PeerStatus::applied_index,
+                                                     &PeerStatus::clock_ms,
+                                                     &PeerStatus::unapplied_bytes,
+                                                     &PeerStatus::sent_us,
+                                                     &PeerStatus::echo_us,
+                                                     &PeerStatus::memory_bytes,
+                                                     &PeerStatus::disk_bytes,
+                                                     &PeerStatus::disk_free_bytes,
+                                                     &PeerStatus::commands,
+                                                     &PeerStatus::commits,
+                                                     &PeerStatus::commits_us,
+                                                     &PeerStatus::tls_port,
+                                                     &PeerStatus::blank,
+                                                     &PeerStatus::leader_priority,
+                                                     &PeerStatus::version,
+                                                     &PeerStatus::commit,
+                                                     &PeerStatus::http_port,
+                                                     &PeerStatus::snapshot_s,
+                                                     &PeerStatus::commit_p50_us,
+                                                     &PeerStatus::commit_p99_us,
+                                                     &PeerStatus::drained,
+                                                     &PeerStatus::impaired,
+                                                     &PeerStatus::script_memory_bytes,
+                                                     &PeerStatus::data_bytes_max,
+                                                     &PeerStatus::capacity_bytes,
+                                                     &PeerStatus::paused_percent,
+                                                     &PeerStatus::waiting_percent,
+                                                     &PeerStatus::quorum_delay_us,
+                                                     &PeerStatus::quorum_loss_ppm,
+                                                     &PeerStatus::overloaded,
+                                                     &PeerStatus::cpu_needed_percent,
+                                                     &PeerStatus::cpu_trial_percent,
+                                                     &PeerStatus::unreachable_leader,
+                                                     &PeerStatus::degraded,
+                                                     &PeerStatus::degraded_figure,
+                                                     &PeerStatus::degraded_peer_figure,
+                                                     &PeerStatus::path_baseline_us,
+                                                     &PeerStatus::path_loss_ppm});
 // The first release has this many status fields and ignores a longer status.
 inline constexpr std::size_t kFirstStatusFields = 3;
 

@@ -179,6 +179,9 @@ void Peers::receive_frame(PeerLink& link, char kind, const SharedBytes& frame) {
     case kAddress:
       addresses_.receive_address(body);
       return;
+    case kProbe:
+      paths_.receive_probe(link, body);
+      return;
     case kRelay:
       listener_.relay_frame(link.node, link.peer.boot, frame.slice(1, frame.size() - 1));
       return;
@@ -193,6 +196,7 @@ void Peers::receive_status(const PeerLink& link, const PeerStatus& status) {
     peer->second.status_us = link.heard_us;
     if (status.echo_us != 0) {
       peer->second.round_trips.add(link.heard_us - std::min(status.echo_us, link.heard_us), link.heard_us);
+      paths_.note_round_trip(link.node, peer->second.round_trips.newest_us(), link.heard_us);
     }
   }
   listener_.peer_status(link.node, status);
@@ -332,6 +336,7 @@ bool Peers::send_status_to(std::uint64_t node, const PeerStatus& status) {
   if (peer.status.sent_us != 0) {
     told.echo_us = peer.status.sent_us + status.sent_us - std::min(peer.status_us, status.sent_us);
   }
+  paths_.add_to(told, node);
   append_status(frame.header, told, link->peer.features.highest);
   return host_.send(link->id, std::move(frame));
 }

@@ -23,6 +23,7 @@
 #include "server/replica/peers/member_address.h"
 #include "server/replica/peers/membership_channel.h"
 #include "server/replica/peers/mismatches.h"
+#include "server/replica/peers/path_monitor.h"
 #include "server/replica/peers/peer_status.h"
 #include "server/replica/peers/shard_links.h"
 #include "server/replica/settings/settings.h"
@@ -122,6 +123,7 @@ class Peers {
   [[nodiscard]] Bootstrap& bootstrap() { return bootstrap_; }
   [[nodiscard]] Fence& fence() { return fence_; }
   [[nodiscard]] Mismatches& mismatches() { return mismatches_; }
+  [[nodiscard]] PathMonitor& paths() { return paths_; }
   [[nodiscard]] MembershipChannel& membership_channel() { return channel_; }
   [[nodiscard]] ShardLinks& shard_links() { return shard_links_; }
   // What a node's last handshake announced: its incarnation, address and hostname.
@@ -207,6 +209,7 @@ class Peers {
   ShardLinks shard_links_{host_, addresses_};
   Fence fence_{host_, settings_};
   Mismatches mismatches_{host_};
+  PathMonitor paths_{host_, table_};
   std::function<void(std::string_view)> identity_reported_;
   std::function<Relation(std::string_view)> relation_to_ = [](std::string_view) { return Relation::kUnrelated; };
   raft::LeaderStatus leader_status_{raft::Role::kFollower, {}, {}};
