@@ -15,7 +15,8 @@ add_library(sim_shards
   shards/message_load.cc shards/model.cc shards/operator.cc shards/plan.cc shards/proxy_port.cc shards/proxy_sockets.cc shards/requests.cc
   shards/run.cc shards/scenarios.cc shards/scenarios_atomicity.cc shards/scenarios_failover.cc
   shards/scenarios_identity.cc shards/scenarios_outage.cc shards/search_load.cc shards/settle.cc shards/stage.cc
-  shards/scenarios_stopping.cc shards/scenarios_zones.cc shards/strict_client.cc)
+  shards/scenarios_stopping.cc shards/scenarios_zones.cc shards/strict_client.cc
+  shards/node_relays.cc shards/scenarios_degraded.cc)
 target_link_libraries(sim_shards PUBLIC sim PRIVATE warnings)
 
 add_library(sim_runner planted_table.cc runner.cc)

@@ -28,6 +28,7 @@ Network::Network(Schedule& schedule, Trace& trace, std::uint64_t seed, std::uint
   processes_.resize(nodes + 1, nullptr);
   powered_.resize(nodes + 1, true);
   cuts_.resize(paths, 0);
+  losses_.resize(paths, 0);
   cut_epochs_.resize(paths, 0);
   delays_.resize(paths, {kDelayMin_us, kDelayMax_us});
   own_delays_ = delays_;
@@ -173,6 +174,13 @@ bool Network::send(std::uint64_t node, LinkId link, replica::Frame frame) {
   direction.bytes += size;
   direction.frames.push_back(whole.finish());
   ++frames;
+  ++direction.counters.sent_segments;
+  direction.counters.bytes += size;
+  if (const std::uint64_t loss = losses_[path(node, connection.node[1 - end])];
+      loss != 0 && random_.chance(loss, 100)) {
+    ++direction.counters.lost_segments;
+    direction.last_arrival_us = std::max(direction.last_arrival_us, schedule_.now_us() + kRetransmit_us);
+  }
   // A machine that has started again knows nothing of the connection and answers with a reset.
   const std::uint64_t other = connection.node[1 - end];
   if (!connection.open[1 - end] && powered_[other] && !is_cut(node, other) && !is_cut(other, node)) {
@@ -239,6 +247,12 @@ std::size_t Network::unsent_bytes(LinkId link) const {
   const auto found = ends_.find(link.value);
   if (found == ends_.end()) return 0;
   return connections_.at(found->second.first).to[1 - found->second.second].bytes;
+}
+
+replica::LinkCounters Network::counters(LinkId link) const {
+  const auto found = ends_.find(link.value);
+  if (found == ends_.end()) return {};
+  return connections_.at(found->second.first).to[1 - found->second.second].counters;
 }
 
 // ---- The end of a connection
@@ -331,6 +345,7 @@ void Network::heal_all() {
         heal(from, to);
       }
       delays_[path(from, to)] = own_delays_[path(from, to)];
+      losses_[path(from, to)] = 0;
     }
   }
 }

@@ -43,6 +43,7 @@ class Network {
   void set_peers(std::uint64_t node, std::span<const replica::PeerAddress> peers);
   bool send(std::uint64_t node, replica::LinkId link, replica::Frame frame);
   [[nodiscard]] std::size_t unsent_bytes(replica::LinkId link) const;
+  [[nodiscard]] replica::LinkCounters counters(replica::LinkId link) const;
   void close_link(std::uint64_t node, replica::LinkId link);
 
   // Faults. Cuts count: a direction flows when nobody cuts it any more.
@@ -63,6 +64,11 @@ class Network {
   // A path's own delays, and those of a while; `low` and `high` 0: its own again.
   void set_own_delay_us(std::uint64_t from, std::uint64_t to, std::uint64_t low, std::uint64_t high);
   void set_delay_us(std::uint64_t from, std::uint64_t to, std::uint64_t low, std::uint64_t high);
+  // A lost frame arrives after kRetransmit_us, and holds up the later ones.
+  void set_loss_percent(std::uint64_t from, std::uint64_t to, std::uint64_t percent) {
+    losses_[path(from, to)] = percent;
+  }
+  static constexpr std::uint64_t kRetransmit_us = 200'000;
   [[nodiscard]] bool is_cut(std::uint64_t from, std::uint64_t to) const { return cuts_[path(from, to)] != 0; }
 
   std::uint64_t frames = 0;
@@ -74,6 +80,7 @@ class Network {
     std::size_t bytes = 0;
     std::size_t stalled = 0;  // arrivals that found the path cut
     std::uint64_t last_arrival_us = 0;
+    replica::LinkCounters counters;
   };
   // `name` is what the dialling node calls it: a member's id, or that of a contact of which only the address is known.
   struct Dialled {
@@ -128,6 +135,7 @@ class Network {
   std::vector<std::uint64_t> cut_epochs_;
   std::vector<Delay> delays_;
   std::vector<Delay> own_delays_;
+  std::vector<std::uint64_t> losses_;
   std::map<std::uint64_t, Connection> connections_;
   std::map<std::uint64_t, std::pair<std::uint64_t, int>> ends_;  // by LinkId: connection and which end
   std::uint64_t next_number_ = 1;

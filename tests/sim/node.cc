@@ -223,6 +223,7 @@ void Node::end_process(bool power) {
   network_.process_gone(id_, power);
   std::map<std::uint64_t, Connection> connections = std::exchange(connections_, {});
   links_.clear();
+  if (relays != nullptr) relays->clear();
   for (auto& [number, connection] : connections) {
     if (connection.stream != nullptr) continue;
     schedule_.after(random_.between(client_delay_low_us, power ? 500'000 : client_delay_high_us),
@@ -244,11 +245,12 @@ void Node::end_process(bool power) {
 }
 
 void Node::pause(bool in_turn) {
-  paused_ = true;
+  if (!std::exchange(paused_, true)) paused_since_us_ = schedule_.now_us();
   stops_in_turn_ = in_turn;
 }
 
 void Node::resume() {
+  if (paused_) cpu_.late_timers += schedule_.now_us() - paused_since_us_;
   paused_ = stops_in_turn_ = false;
   if (!up()) return;
   for (std::uint64_t thread = 0; thread < io_threads; ++thread) wake_thread(thread);
@@ -305,6 +307,10 @@ void Node::finish_turn() {
   flush_clients();
   busy_until_us_ = schedule_.now_us() + kTurnCost_us + turn_items_ * kItemCost_us +
                    cost_of_commands_us(applied_before_) + std::exchange(spent_us_, 0);
+  cpu_.running_us += busy_until_us_ - schedule_.now_us();
+  cpu_.process_us += busy_until_us_ - schedule_.now_us();
+  cpu_.waiting_us += cpu_wait_us;
+  busy_until_us_ += cpu_wait_us;
   in_turn_ = false;
   watcher_.turn_over(*this);
   if (replica_ == nullptr || life != life_) return;
@@ -415,6 +421,18 @@ void Node::read_ran(const replica::Session& session, std::uint64_t number, const
   ++reads_ran_;
   const auto found = by_session_.find(&session);
   if (found != by_session_.end()) watcher_.read_ran(*this, found->second, number, place);
+}
+
+replica::CpuCounters Node::read_cpu_counters() {
+  const std::uint64_t elapsed_us = schedule_.now_us() - std::exchange(cpu_.timers, schedule_.now_us());
+  if (uses_all_cpu) cpu_.process_us += elapsed_us * cpu_percent / 100;
+  return cpu_;
+}
+
+std::optional<std::uint64_t> Node::take_cpu_trial() {
+  if (!trial_ends_us_ || schedule_.now_us() < *trial_ends_us_) return std::nullopt;
+  trial_ends_us_.reset();
+  return cpu_percent;
 }
 
 void Node::random_bytes(std::span<char> into) {

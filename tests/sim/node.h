@@ -131,6 +131,11 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   // What the process reads now: it counts suspended time.
   [[nodiscard]] std::uint64_t monotonic_us() const override { return read_clocks().monotonic_us; }
 
+  // CPU faults. With `cpu_wait_us`, each turn first waits so long for a CPU.
+  std::uint64_t cpu_wait_us = 0;
+  std::uint64_t cpu_percent = 100;  // of a CPU that the process can get
+  bool uses_all_cpu = false;        // it uses that much, as it does when a quota throttles it
+
   // ClientPort
   std::uint64_t client_connects(ClientEnd& end, std::uint64_t token) override;
   void client_sends(std::uint64_t number, std::string bytes) override;
@@ -157,6 +162,17 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   };
   OwnProxy* own_proxy = nullptr;
 
+  // The thread that relays the links of standalone proxies.
+  class Relays {
+   public:
+    virtual ~Relays() = default;
+    virtual void add(std::unique_ptr<multiplex::Socket> proxy, const replica::RelayRequest& request) = 0;
+    virtual void run() = 0;
+    virtual void clear() = 0;
+    std::uint64_t unreachable_leader = 0;
+  };
+  Relays* relays = nullptr;
+
   // This process has heard of the logical clock, or has led.
   bool knows_clock = false;
 
@@ -181,6 +197,17 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   [[nodiscard]] std::size_t unsent_bytes(replica::LinkId link) const override { return network_.unsent_bytes(link); }
   [[nodiscard]] std::string local_host(replica::LinkId) const override { return "10.0.1." + std::to_string(id_); }
   void close_link(replica::LinkId link) override { network_.close_link(id_, link); }
+  [[nodiscard]] replica::LinkCounters link_counters(replica::LinkId link) const override {
+    return network_.counters(link);
+  }
+  [[nodiscard]] replica::CpuCounters read_cpu_counters() override;
+  void start_cpu_trial() override {
+    if (!trial_ends_us_) trial_ends_us_ = schedule_.now_us() + 300'000;
+  }
+  [[nodiscard]] std::optional<std::uint64_t> take_cpu_trial() override;
+  [[nodiscard]] std::uint64_t take_unreachable_leader() override {
+    return relays == nullptr ? 0 : std::exchange(relays->unreachable_leader, 0);
+  }
   void submit(replica::DiskRequest request) override;
   void submit(replica::BulkRequest request) override;
   [[nodiscard]] replica::ApplyRecord* apply_record() override { return &apply_record_; }
@@ -309,6 +336,9 @@ class Node final : public replica::Host, public Endpoint, public ClientPort {
   std::unique_ptr<replica::SnapshotFiles> snapshot_files_;
   std::unique_ptr<replica::Replica> replica_;
   bool paused_ = false;
+  std::uint64_t paused_since_us_ = 0;
+  replica::CpuCounters cpu_;  // with one timer for each microsecond
+  std::optional<std::uint64_t> trial_ends_us_;
   bool stops_in_turn_ = false;  // paused once the next turn has been opened
   bool in_turn_ = false;
   bool pumping_ = false;

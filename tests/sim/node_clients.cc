@@ -55,6 +55,7 @@ replica::Session* Node::session_of(std::uint64_t number) {
 void Node::serve_clients() {
   tell_log_names();
   links_.read_now();
+  if (relays != nullptr) relays->run();
   std::vector<std::uint64_t> numbers;
   for (const auto& [number, connection] : connections_) {
     const bool work = io_threads > 0 || connection.session == nullptr || connection.half_closed ||

@@ -86,6 +86,10 @@ void Node::make_link(Connection& connection) {
   };
   auto socket = std::make_unique<LinkSocket>(*this, connection);
   socket->wire().half_closed = connection.half_closed;
+  if (const std::optional<replica::RelayRequest>& request = session.proxy.link_request->relay) {
+    if (relays != nullptr) relays->add(std::move(socket), *request);
+    return drop(connection, false);
+  }
   links_.add({session.proxy.link_request->name, session.address().peer, connection.from_own_proxy}, std::move(socket),
              std::string(session.input.unparsed()) + connection.mailed + connection.arrived, accept);
   drop(connection, false);

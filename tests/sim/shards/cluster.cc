@@ -282,10 +282,12 @@ Cluster::Cluster(const ShardPlan& shard_plan)
     shards_.push_back(std::make_unique<Shard>(*this, number));
     for (const auto& node : shards_.back()->nodes()) nodes_.push_back(node.get());
   }
+  for (Node* const node : nodes_) relays_.emplace_back(*node, nodes_, schedule, network, plan.seed + node->id());
   for (std::uint64_t from = 0; from < nodes_.size(); ++from) {
     for (std::uint64_t to = 0; to < nodes_.size(); ++to) {
       if (from / plan.nodes_per_shard == to / plan.nodes_per_shard) {
-        const std::uint64_t low_us = plan.zone_delay_us;
+        const bool has_first_node = from % plan.nodes_per_shard == 0 || to % plan.nodes_per_shard == 0;
+        const std::uint64_t low_us = plan.zone_delay_us + (has_first_node ? plan.first_node_delay_us : 0);
         if (low_us != 0) network.set_own_delay_us(from + 1, to + 1, low_us, low_us + 200);
         continue;
       }

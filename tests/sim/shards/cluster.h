@@ -10,6 +10,7 @@
 
 #include "server/store/shard_state.h"
 #include "tests/sim/shards/atomicity.h"
+#include "tests/sim/shards/node_relays.h"
 #include "tests/sim/shards/plan.h"
 #include "tests/sim/shards/proxy_port.h"
 
@@ -119,6 +120,7 @@ class Cluster {
   [[nodiscard]] ProxyPort& proxy_port(Node& node);
   // Starts a standalone proxy that is given the addresses of these nodes, in the zone of the first.
   [[nodiscard]] ProxyPort& start_standalone_proxy(const std::vector<Node*>& seeds);
+  [[nodiscard]] NodeRelays& relays_of(const Node& node) { return relays_.at(node.id() - 1); }
   // Returns `outcome` with the totals of the run so far.
   [[nodiscard]] Outcome summary() const;
 
@@ -144,6 +146,7 @@ class Cluster {
   std::vector<Node*> nodes_;
   std::map<std::uint64_t, ProxyPort> proxy_ports_;  // by node
   std::deque<ProxyPort> standalone_proxies_;
+  std::deque<NodeRelays> relays_;
 };
 
 [[nodiscard]] std::string host_of(const Node& node);

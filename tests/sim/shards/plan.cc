@@ -168,6 +168,7 @@ std::string ShardPlan::describe() const {
   say("skew", shard_skew_ms);
   say("delay", delay_max_us);
   say("zone delay", zone_delay_us);
+  say("delay of first nodes", first_node_delay_us);
   say("disk", disk_high_us);
   say("election timeout", election_timeout_ms);
   say("snapshot entries", snapshot_entries);

@@ -54,6 +54,7 @@ struct ShardPlan {
   std::uint64_t delay_max_us = 300;             // between shards
   // The delay between the nodes of a shard, and between a proxy and the nodes of other zones. 0: there is one zone.
   std::uint64_t zone_delay_us = 0;
+  std::uint64_t first_node_delay_us = 0;  // added between the first node of a shard and the others
   std::uint64_t disk_high_us = 400;
 
   std::uint32_t election_timeout_ms = 300;

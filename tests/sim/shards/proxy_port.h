@@ -32,6 +32,7 @@ class ProxyPort final : public ClientPort, private proxy::Host, private Node::Ow
   // Lets the port's connections pass the cuts in the network, as if a firewall blocked only the peer ports.
   void ignore_cuts() { sockets_.ignores_cuts = true; }
   [[nodiscard]] ProxySockets& sockets() { return sockets_; }
+  [[nodiscard]] proxy::Proxy::Report report() const { return proxy_ ? proxy_->report() : proxy::Proxy::Report{}; }
 
  private:
   class ClientSocket;

@@ -96,10 +96,19 @@ void ProxySockets::reset(std::uint64_t delay_us) {
   end_turn_();
 }
 
-void ProxySockets::cross_zones(std::uint64_t id, std::function<void(Wire&)> arrive) {
+void ProxySockets::cross_zones(std::uint64_t id, Direction direction, std::size_t size,
+                               std::function<void(Wire&)> arrive) {
   Wire& wire = wires_.at(id);
-  if (zone_delay_us_ == 0 || zone_of(*wire.node) == zone_) return arrive(wire);
-  schedule_.after(zone_delay_us_, [this, id, arrive = std::move(arrive)] {
+  std::uint64_t delay_us = zone_of(*wire.node) == zone_ ? 0 : zone_delay_us_;
+  if (const auto found = faults.find(wire.node); found != faults.end()) {
+    const PathFault& fault = found->second;
+    delay_us += fault.delay_us + (random_.chance(fault.loss_percent, 100) ? Network::kRetransmit_us : 0);
+    wire.has_oversize = wire.has_oversize || size > fault.size_max;
+  }
+  std::uint64_t& arrival_us = wire.last_arrival_us[direction];
+  if (delay_us == 0 && (arrival_us == 0 || arrival_us < schedule_.now_us())) return arrive(wire);
+  arrival_us = std::max(arrival_us, schedule_.now_us() + delay_us);
+  schedule_.at(arrival_us, [this, id, arrive = std::move(arrive)] {
     if (wires_.contains(id) && !wires_.at(id).was_reset) arrive(wires_.at(id));
   });
 }
@@ -107,7 +116,7 @@ void ProxySockets::cross_zones(std::uint64_t id, std::function<void(Wire&)> arri
 void ProxySockets::send(std::uint64_t id, std::string_view bytes) {
   if (bytes.empty() || !wires_.contains(id) || wires_.at(id).handle == nullptr) return;
   ++wires_.at(id).crossing;
-  cross_zones(id, [this, id, sent = std::string(bytes)](Wire& wire) {
+  cross_zones(id, kToNode, bytes.size(), [this, id, sent = std::string(bytes)](Wire& wire) {
     --wire.crossing;
     wire.outgoing += sent;
     transfer_later(id, random_.below(kSocketDelayMax_us));
@@ -123,7 +132,7 @@ void ProxySockets::send_heartbeat_later(std::uint64_t id) {
 
 void ProxySockets::on_bytes(std::uint64_t token, std::string_view bytes) {
   if (!wires_.contains(token)) return;
-  cross_zones(token, [this, token, received = std::string(bytes)](Wire& wire) {
+  cross_zones(token, kToProxy, bytes.size(), [this, token, received = std::string(bytes)](Wire& wire) {
     wire.incoming += received;
     transfer_later(token, 0);
   });
@@ -131,7 +140,7 @@ void ProxySockets::on_bytes(std::uint64_t token, std::string_view bytes) {
 
 void ProxySockets::on_closed(std::uint64_t token) {
   if (!wires_.contains(token)) return;
-  cross_zones(token, [this, token](Wire& wire) {
+  cross_zones(token, kToProxy, 0, [this, token](Wire& wire) {
     wire.ended = true;
     transfer_later(token, 0);
   });
@@ -146,16 +155,16 @@ void ProxySockets::transfer(std::uint64_t id) {
   Wire& wire = wires_.at(id);
   Node& node = *wire.node;
   wire.scheduled = false;
-  const bool is_cut = own_ == nullptr ? unreachable.contains(&node)
-                                      : !ignores_cuts && (network_.is_cut(own_->id(), node.id()) ||
-                                                          network_.is_cut(node.id(), own_->id()));
-  const bool is_held = is_cut || schedule_.now_us() < wire.stalled_until_us;
+  const bool is_cut = own_ != nullptr && !ignores_cuts &&
+                      (network_.is_cut(own_->id(), node.id()) || network_.is_cut(node.id(), own_->id()));
+  const bool is_held = is_cut || unreachable.contains(&node) || (wire.has_oversize && faults.contains(&node)) ||
+                       schedule_.now_us() < wire.stalled_until_us;
   if (wire.handle == nullptr && (wire.number == 0 || !is_held)) {
     if (!wire.outgoing.empty()) {
       node.client_sends(wire.number, std::exchange(wire.outgoing, {}));
       return transfer_later(id, random_.below(kRetransmitAfter_us / 10));
     }
-    if (wire.crossing != 0 && !wire.was_reset) return transfer_later(id, zone_delay_us_);
+    if (wire.crossing != 0 && !wire.was_reset) return transfer_later(id, std::max(zone_delay_us_, kSocketDelayMax_us));
     if (wire.number != 0) node.client_closes(wire.number);
     wires_.erase(id);
     return;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -49,11 +50,19 @@ class ProxySockets final : private ClientEnd {
   bool ignores_cuts = false;
   // A standalone proxy is on no machine of the network, so only this cuts it off from a node.
   std::set<const Node*> unreachable;
+  // What the path to a node does to the bytes of both directions, also on later connections.
+  struct PathFault {
+    std::uint64_t delay_us = 0;
+    std::uint64_t loss_percent = 0;
+    std::size_t size_max = SIZE_MAX;  // a longer write stalls its connection, as with a wrong MTU
+  };
+  std::map<const Node*, PathFault> faults;
 
  private:
   class Handle;
   class Connecting;
 
+  enum Direction : std::uint8_t { kToNode, kToProxy };
   struct Wire {
     Node* node = nullptr;
     Handle* handle = nullptr;  // null once the proxy has closed or lost the socket
@@ -63,6 +72,8 @@ class ProxySockets final : private ClientEnd {
     std::uint64_t stalled_until_us = 0;
     std::uint64_t crossing = 0;  // the proxy's writes that are on their way to another zone
     bool was_reset = false;
+    std::array<std::uint64_t, 2> last_arrival_us = {};  // by Direction
+    bool has_oversize = false;
     bool heartbeats_are_paused = false;
     bool ended = false;
     bool scheduled = false;
@@ -70,8 +81,8 @@ class ProxySockets final : private ClientEnd {
 
   void on_bytes(std::uint64_t token, std::string_view bytes) override;
   void on_closed(std::uint64_t token) override;
-  // Runs `arrive` on the wire after the delay between the zones, if there is one.
-  void cross_zones(std::uint64_t id, std::function<void(Wire&)> arrive);
+  // Runs `arrive` on the wire after the delay between the zones and that of a fault, if there is one.
+  void cross_zones(std::uint64_t id, Direction direction, std::size_t size, std::function<void(Wire&)> arrive);
   void send(std::uint64_t id, std::string_view bytes);
   void send_heartbeat_later(std::uint64_t id);
   void transfer_later(std::uint64_t id, std::uint64_t delay_us);

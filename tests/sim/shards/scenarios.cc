@@ -31,6 +31,18 @@ void with_zones_at_times(Random& random, ShardPlan& plan) {
   if (random.chance(1, 2)) plan.zone_delay_us = random.between(500, 2'000);
 }
 
+// The promised times hold for the default election timeout.
+void with_default_timeout(Random& random, ShardPlan& plan) {
+  plan.nodes_per_shard = random.chance(1, 4) ? 5 : 3;
+  plan.election_timeout_ms = 1000;
+  plan.disk_high_us = 400;
+}
+
+void with_distant_node_at_times(Random& random, ShardPlan& plan) {
+  with_default_timeout(random, plan);
+  if (random.chance(1, 3)) plan.first_node_delay_us = random.between(5'000, 40'000);
+}
+
 void with_one_shard(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
   plan.shards = plan.first_shards = 1;
@@ -118,6 +130,14 @@ std::span<const Scenario> scenarios() {
       {"sharded-messages", 2, play_messages, {kMessageForwardedTwice, kMessageOvertaken}, with_messages},
       {"distant-reads", 1, play_distant_reads, {kMarkConfirmedBeforeRead, kMarkConfirmedInOldTerm}, with_zones},
       {"sharded-distant-reads", 2, play_distant_reads, {}, with_zones},
+      {"degraded-machine", 1, play_degraded_machine, {kDegradedLeaderStays}, with_default_timeout},
+      {"degraded-path", 1, play_degraded_path, {kNoDetour}, with_default_timeout},
+      {"healthy-leader",
+       1,
+       play_healthy_leader,
+       {kEquallySlowLeaderMoves, kDistanceTakenForDelay},
+       with_distant_node_at_times},
+      {"cut-off-workers", 1, play_cut_off_workers, {kPopGivenUpEarly}, with_default_timeout},
   };
   return all;
 }

@@ -61,6 +61,12 @@ void play_restored_cluster(Stage& stage);
 // scenarios_zones.cc
 void play_distant_reads(Stage& stage);
 
+// scenarios_degraded.cc
+void play_degraded_machine(Stage& stage);
+void play_degraded_path(Stage& stage);
+void play_healthy_leader(Stage& stage);
+void play_cut_off_workers(Stage& stage);
+
 // scenarios_outage.cc
 void play_shard_down(Stage& stage);
 void play_stuck_definition(Stage& stage);
