@@ -10,4 +10,4 @@ target_link_libraries(hiredis_test PRIVATE PkgConfig::hiredis PkgConfig::libuv w
 # Builds the helper programs that the suites in redis-compat, tests/system and tests/faults need.
 add_custom_target(suite_programs)
 add_dependencies(suite_programs alter_snapshot bench_client crashing_stemmer delay_relay failing_calls
-  failing_lookups hiredis_test redraft-generate small_machine stall sync_gate wrong_strtod)
+  failing_lookups faulty_wire hiredis_test redraft-generate small_machine stall sync_gate wrong_strtod)

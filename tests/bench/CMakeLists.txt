@@ -8,6 +8,9 @@ target_link_libraries(bench_client PRIVATE warnings)
 add_executable(cluster_client EXCLUDE_FROM_ALL cluster_client.cc)
 target_link_libraries(cluster_client PRIVATE warnings basics resp store)
 
+add_executable(faulty_wire faulty_wire.cc)
+target_link_libraries(faulty_wire PRIVATE warnings basics)
+
 add_executable(delay_relay delay_relay.cc)
 target_link_libraries(delay_relay PRIVATE warnings basics Threads::Threads)
 

@@ -166,7 +166,8 @@ class Relays(unittest.TestCase):
                 self.assertRegex(self.relay(node, port)[1], b"^CLUSTERDOWN This node does not relay")
         self.assertEqual(self.relay(self.follower, self.leader.port, secret="wrong")[1], b"WRONGNODE secret")
         with self.follower.connect() as connection:
-            self.assertTrue(connection.call("CLIENT", "PROXIED", "LOCAL", "RELAY", f"127.0.0.1:{self.leader.port}").is_error)
+            unproven = connection.call("CLIENT", "PROXIED", "LOCAL", "RELAY", f"127.0.0.1:{self.leader.port}")
+            self.assertTrue(unproven.is_error)
 
     def test_the_proxy_proves_itself_to_the_leader_and_is_not_logged_in(self):
         connection, reply = self.relay(self.follower, self.leader.port)
