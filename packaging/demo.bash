@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `./quickstart demo`: kills, hangs and restarts the three nodes in turn, while plain clients use the standalone proxy.
+# `./quickstart demo`: kills, hangs, slows and restarts the nodes in turn, while plain clients use the standalone proxy.
 # ./quickstart sources this file, which uses its functions. The clients are bare sockets, because redis-cli would hide
 # a lost connection by sending the command again.
 #
@@ -166,6 +166,9 @@ redraft_has_ended() { ! running "$1" >/dev/null && ! in_use "$1" && ! in_use $((
 
 has_joined() { [ "$(cli "$1" PING)" = PONG ] && [[ $(cli "$1" INFO raft) == *raft_leader_addr:127.* ]]; }
 
+# Succeeds if another node leads than the one on port $1.
+leads_instead() { leads $((7001 + ($1 - 7000) % 3)) || leads $((7001 + ($1 - 6999) % 3)); }
+
 make_leader() { leads "$1" || { cli "$1" CLUSTER FAILOVER >/dev/null; sleep 0.1; leads "$1"; }; }
 
 # Lets the node lead whose turn is $1, counted from 0, and sets `victim` and `victim_pid`.
@@ -215,6 +218,26 @@ strike() {
   pause=$(for client in "${!before[@]}"; do tail -n +$((before[client] + 1)) "$work/count$client"; done | longest_ms)
   say "$1 the leader on port $victim, clients paused for $pause ms, errors so far: $(lines "$work/errors")"
   "${system}_recover"
+}
+
+# Lets the leader whose turn is $1 run for a tenth of the time, and prints how long it stays the leader.
+slow_down() {
+  local victim victim_pid began period
+  redraft_prepare_victim "$1"
+  sleep 1
+  hung=$victim_pid began=${EPOCHREALTIME//[!0-9]/}
+  for ((period = 0; period < 10 * patience_s; period++)); do
+    kill -STOP "$hung"
+    sleep 0.09
+    if ((period % 3 == 0)) && leads_instead "$victim"; then break; fi
+    kill -CONT "$hung"
+    sleep 0.01
+  done
+  kill -CONT "$hung"
+  hung=""
+  ((period < 10 * patience_s)) || fail "the slow leader on port $victim has not handed over; the logs: $logs"
+  say "slow:    throttled the leader on port $victim, it handed over after" \
+    "$(((${EPOCHREALTIME//[!0-9]/} - began) / 1000)) ms, errors so far: $(lines "$work/errors")"
 }
 
 # crash_and_hang CRASHES
@@ -306,6 +329,7 @@ demo() {
   say "1 more publishes numbered messages, and 1 subscribes to them."
   start_clients
   crash_and_hang "$1"
+  slow_down 1
   for turn in 0 1 2; do strike "restart: shut down" shut_down "$turn"; done
   stop_clients
   report

@@ -98,6 +98,7 @@ class Demo(Quickstart):
         self.assertEqual(re.findall(r"^(\w+).* port (\d+), clients paused for \d+ ms", done.stdout, re.MULTILINE),
                          [*(("crash", str(port)) for port in PORTS), ("hang", "7001"),
                           *(("restart", str(port)) for port in PORTS)])
+        self.assertRegex(done.stdout, r"slow: +throttled the leader on port 7002, it handed over after \d+ ms")
         self.assertRegex(done.stdout, r"counter: ([1-9]\d*) increments acknowledged, \1 stored\n"
                                       r"queue: +([1-9]\d*) jobs acknowledged, \2 received, 0 lost, 0 received twice\n"
                                       r"errors: +0\n")
