@@ -38,6 +38,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has stopped serving, because its place belongs to another group"
           description: It was replaced, or was made while its original still ran. Its server log says what to do.
+      - alert: RedraftNodeDegraded
+        expr: max_over_time(redraft_degraded[2m]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is clearly slower than the other nodes: {{ $labels.cause }}"
+          description: Its server log says what was measured. See docs/operate/troubleshooting.md.
+      - alert: RedraftPathDegraded
+        expr: redraft_peer_path_degraded == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The path from {{ $labels.instance }} to node {{ $labels.peer }} is slow or lossy
+          description: redraft-admin status says what was measured. See docs/operate/troubleshooting.md.
       - alert: RedraftSlotsUnassigned
         expr: min by (job) (redraft_slots_unassigned) > 0
         for: 1m
@@ -295,8 +308,15 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The proxy {{ $labels.instance }} cannot reach a node, and fails if that node becomes the leader
+          summary: The proxy {{ $labels.instance }} cannot reach a node, and needs a relay if that node leads
           description: redraft-admin status names the node and the cause.
+      - alert: RedraftProxyDetour
+        expr: redraft_proxy_detours > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The proxy {{ $labels.instance }} reaches a leader only through another node
+          description: redraft-admin status names the path and what was measured. See docs/operate/troubleshooting.md.
       - alert: RedraftProxyErrors
         expr: increase(redraft_proxy_errors_total[5m]) > 0
         labels: {severity: warning}
