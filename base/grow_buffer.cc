@@ -17,8 +17,9 @@ void grow_buffer(std::string& buffer, std::size_t size, const std::function<void
   constexpr std::size_t kReleasedFrom = std::size_t{8} << 20;
   if (size <= buffer.capacity()) return;
   std::string larger;
-  // A long text gets a piece to spare, so that short appends after it do not move it.
-  larger.reserve(std::max(size < kReleasedFrom ? size : size + kPiece, 2 * buffer.size()));
+  // A long buffer gets a piece to spare, so that short appends do not move it. Replies of equal size would fill a
+  // doubled buffer exactly, and the error that says that the next one does not fit would double it again.
+  larger.reserve(std::max(size, 2 * buffer.size()) + (size < kReleasedFrom ? 0 : kPiece));
   for (std::size_t yielded_at = 0; larger.size() < buffer.size();) {
     char* const from = buffer.data() + larger.size();
     const std::size_t to_boundary = kPiece - reinterpret_cast<std::uintptr_t>(from) % kPiece;

@@ -20,6 +20,18 @@ std::string written(Writer::Protocol protocol, const std::function<void(Writer&)
   return out;
 }
 
+TEST(Writer, AnErrorFitsWhereALongReplyNoLongerDoes) {
+  const std::string value(std::size_t{1} << 20, 'v');
+  std::string out;
+  Writer writer(out, Writer::Protocol::kResp2);
+  for (int count = 1; count <= 70; ++count) {
+    writer.bulk(value);
+    if (count > 8) {
+      EXPECT_GE(out.capacity() - out.size(), 1000U) << "after " << count << " replies";
+    }
+  }
+}
+
 // One row per kind of reply: what RESP2 and RESP3 connections get (redis.io/docs/reference/protocol-spec and the
 // addReply functions of Redis 7.2).
 // Around every length whose header, or whose way into the buffer, is another.
