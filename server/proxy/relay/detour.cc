@@ -7,9 +7,11 @@
 namespace redraft::proxy {
 namespace {
 
-// A slow question adds 1 in each tick and a late reply 3, so a race begins after half a second to two.
-constexpr std::uint32_t kSuspicionMax = 15;
-constexpr std::uint32_t kSuspicionOfStall = 3;
+// These are added in each tick, and a quiet tick takes 1 away. So a race begins after half a second of late replies,
+// and also if a lossy path makes them late in one tick of eight.
+constexpr std::uint32_t kSuspicionOfStall = 8;
+constexpr std::uint32_t kSuspicionOfSlowQuestion = 3;
+constexpr std::uint32_t kSuspicionMax = 40;
 constexpr std::uint64_t kSlowMargin_us = 2000;
 constexpr std::uint64_t kRacePause_ms = 2000;
 constexpr std::uint64_t kDetourMin_ms = 4000;
@@ -46,7 +48,7 @@ void Detour::tick(Link& link, const Queries& queries, bool is_stalled) {
     return race_.reset();
   }
   if (is_stalled || seems_slow(queries, link.route_after(link.route()))) {
-    suspicion_ = std::min(suspicion_ + (is_stalled ? kSuspicionOfStall : 1), kSuspicionMax);
+    suspicion_ = std::min(suspicion_ + (is_stalled ? kSuspicionOfStall : kSuspicionOfSlowQuestion), kSuspicionMax);
   } else if (suspicion_ > 0) {
     --suspicion_;
   }

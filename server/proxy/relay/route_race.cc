@@ -8,7 +8,7 @@ namespace {
 constexpr std::uint32_t kPingsPerTick = 5;
 constexpr std::uint64_t kRaceMin_ms = 3000;
 constexpr std::uint64_t kRaceMax_ms = 10'000;
-constexpr std::uint32_t kWinningLead = 4;
+constexpr std::uint32_t kLossesMin = 4;
 constexpr std::uint32_t kPingsMin = 10;
 
 bool is_clearly_slower(std::uint64_t one_us, std::uint64_t other_us) {
@@ -57,15 +57,21 @@ void RouteRace::step() {
 
 void RouteRace::judge(std::uint64_t current_us, std::uint64_t challenger_us) {
   ++pings_;
-  if (is_clearly_slower(challenger_us, current_us)) ++challenger_.losses;
+  if (is_clearly_slower(challenger_us, current_us)) {
+    ++challenger_.losses;
+    challenger_.lost_us += challenger_us - current_us;
+  }
   if (!is_clearly_slower(current_us, challenger_us)) return;
   ++current_.losses;
+  current_.lost_us += current_us - challenger_us;
   measurement_ = "a direct round trip took " + std::to_string(current_us / 1000) + " ms and a relayed one " +
                  std::to_string(challenger_us / 1000) + " ms";
 }
 
+// The lost time decides, because a relay on a busy machine often loses by a little, and a lossy path rarely but by
+// much.
 bool RouteRace::is_challenger_better() const {
-  return !challenger_.has_failed && current_.losses >= 2 * challenger_.losses + kWinningLead;
+  return !challenger_.has_failed && current_.losses >= kLossesMin && current_.lost_us >= 3 * challenger_.lost_us;
 }
 
 bool RouteRace::is_challenger_as_good() const {
@@ -75,7 +81,7 @@ bool RouteRace::is_challenger_as_good() const {
 // A race lasts longer while the current route is behind, because a lossy path loses only a few pings.
 bool RouteRace::has_ended() const {
   if (current_.has_failed || challenger_.has_failed || is_challenger_better()) return true;
-  const bool is_undecided = current_.losses > challenger_.losses || (pings_ == 0 && challenger_.socket != nullptr);
+  const bool is_undecided = current_.lost_us > challenger_.lost_us || (pings_ == 0 && challenger_.socket != nullptr);
   return host_.now_ms() >= began_ms_ + (is_undecided ? kRaceMax_ms : kRaceMin_ms);
 }
 

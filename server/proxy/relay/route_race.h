@@ -46,6 +46,7 @@ class RouteRace {
     std::string output;
     std::optional<std::uint64_t> answered_us;
     std::uint32_t losses = 0;
+    std::uint64_t lost_us = 0;  // by which the other route was faster in those pings
     bool has_failed = false;
   };
 
