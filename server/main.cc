@@ -26,6 +26,7 @@
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
 #include "server/net/startup.h"
+#include "server/net/thread_job.h"
 #include "server/proxy/proxy_port.h"
 #include "server/proxy/relay/relay_thread.h"
 #include "server/proxy/standalone/standalone.h"
@@ -210,7 +211,7 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .lease_us = settings.values().lease_us(),
       .replay_memory_max =
           std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256),
-      .preallocates_on_thread = true};
+      .start_job = redraft::net::ThreadJob::start};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),

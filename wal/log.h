@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/background_job.h"
 #include "base/file_system.h"
 #include "base/result.h"
 #include "wal/block_writer.h"
@@ -32,9 +33,9 @@ struct Options {
   // While the average sync covers at least this many bytes, new segments are allocated but not filled with zeros. Each
   // sync then also commits file metadata, which costs less than writing that many bytes twice.
   std::uint64_t bulk_sync_bytes = std::uint64_t{128} << 10;
-  // `prepare_next` does its writes and syncs on another thread, so that no record waits for them. The file system must
-  // then be thread-safe.
-  bool preallocates_on_thread = false;
+  // If this is set, `prepare_next` does its writes and syncs in such jobs, so that no record waits for them. The file
+  // system must then be thread-safe.
+  BackgroundJob::Start start_job = {};
 };
 
 // Bytes that were durable and are not readable any more (storage-faults rows 2, 8, 11, 15): not a torn tail.

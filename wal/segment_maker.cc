@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 
 #include "base/check.h"
 #include "base/random.h"
@@ -29,8 +28,8 @@ Status SegmentMaker::adopt(std::unique_ptr<Segment> prepared, std::vector<std::s
 }
 
 Result<bool> SegmentMaker::prepare(std::uint64_t size, std::uint64_t budget) {
-  if (running_step_.valid()) {
-    const Result<bool> ready = finish_step(running_step_.get());
+  if (running_step_ != nullptr) {
+    const Result<bool> ready = await_step();
     if (!ready && ready.error().code != ErrorCode::kNoSpace) return ready;
   }
   size = std::max(size, options_.segment_size);
@@ -45,18 +44,22 @@ Result<bool> SegmentMaker::prepare(std::uint64_t size, std::uint64_t budget) {
   return finish_step(step(*making_, budget, zero_fill_));
 }
 
-// If the system has no thread to spare, the step is deferred, and runs inside `get`.
 Result<bool> SegmentMaker::prepare_ahead(std::uint64_t budget) {
-  if (!options_.preallocates_on_thread) return prepare(options_.segment_size, budget);
-  if (running_step_.valid()) {
-    if (running_step_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout) return false;
-    if (const Result<bool> ready = finish_step(running_step_.get()); !ready) return ready;
+  if (!options_.start_job) return prepare(options_.segment_size, budget);
+  if (running_step_ != nullptr) {
+    if (running_step_->is_running()) return false;
+    if (const Result<bool> ready = await_step(); !ready) return ready;
   }
   if (ready_ != nullptr) return true;
   begin(options_.segment_size);
-  running_step_ = std::async(std::launch::async | std::launch::deferred,
-                             [this, budget, zero_fill = zero_fill_] { return step(*making_, budget, zero_fill); });
+  running_step_ =
+      options_.start_job([this, budget, zero_fill = zero_fill_] { step_outcome_ = step(*making_, budget, zero_fill); });
   return false;
+}
+
+Result<bool> SegmentMaker::await_step() {
+  running_step_.reset();
+  return finish_step(step_outcome_);
 }
 
 Result<bool> SegmentMaker::prepare_small(std::uint64_t size) {

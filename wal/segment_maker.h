@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,7 +29,7 @@ class SegmentMaker {
 
   // One step towards a segment of at least `size` bytes that writes about `budget` bytes. True when it is ready.
   [[nodiscard]] Result<bool> prepare(std::uint64_t size, std::uint64_t budget);
-  // The same for a segment of standard size. With Options::preallocates_on_thread it only starts the step, and a later
+  // The same for a segment of standard size. With Options::start_job it only starts the step, and a later
   // call returns the result.
   [[nodiscard]] Result<bool> prepare_ahead(std::uint64_t budget);
   // Where there is no room for one of standard size: no larger than `size`, for others need what is left as well.
@@ -67,6 +66,7 @@ class SegmentMaker {
   [[nodiscard]] Status complete(Making& making) const;
   // Returns true if the step has completed the segment.
   [[nodiscard]] Result<bool> finish_step(const Status& outcome);
+  [[nodiscard]] Result<bool> await_step();
   void abandon();
 
   FileSystem& files_;
@@ -79,8 +79,9 @@ class SegmentMaker {
   std::uint64_t next_number_ = 1;
   std::uint64_t salts_drawn_ = 0;
   std::uint64_t filled_ = 0;  // of `making_`, after the last finished step
-  // The step that another thread runs on `making_`. It is the last member, because its destructor waits for the thread.
-  std::future<Status> running_step_;
+  Status step_outcome_ = Done{};
+  // The step that another thread runs on `making_`. It is the last member, because its destructor waits for the step.
+  std::unique_ptr<BackgroundJob> running_step_;
 };
 
 }  // namespace redraft::wal

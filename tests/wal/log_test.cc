@@ -5,6 +5,7 @@
 #include <future>
 #include <thread>
 
+#include "server/net/thread_job.h"
 #include "tests/wal/log_kit.h"
 
 namespace redraft::wal {
@@ -101,7 +102,7 @@ class HeldCreation final : public FileSystem {
 TEST(Log, SyncsRecordsWhileThePreallocationIsStuck) {
   FaultFileSystem disk;
   HeldCreation files(disk);
-  const Options options{.segment_size = 4096, .salt_seed = 1, .preallocates_on_thread = true};
+  const Options options{.segment_size = 4096, .salt_seed = 1, .start_job = net::ThreadJob::start};
   auto log = Log::open(files, kDirectory, options, [](const RecordView&) {}).value();
   must(log->begin());
   files.holds = true;

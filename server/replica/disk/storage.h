@@ -111,7 +111,7 @@ class Storage {
     std::uint64_t lease_us = 0;       // longest lease this boot promises; later ones wait for it before they vote
     // `recover` keeps this many bytes of the log in memory. The caller reads the rest from disk (long_log.h).
     std::uint64_t replay_memory_max = ~std::uint64_t{0};
-    bool preallocates_on_thread = false;  // see wal::Options
+    BackgroundJob::Start start_job = {};  // see wal::Options
   };
 
   // Takes the lock, reads or creates the identity, raises the boot number durably.

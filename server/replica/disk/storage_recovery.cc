@@ -127,7 +127,7 @@ Result<LogContents> Storage::open_log(const raft::SnapshotMetadata& snapshot) {
       {.segment_size = options_.segment_size,
        .salt_seed = options_.seed + identity_.boot,
        .recycled_segments_max = ~std::size_t{0},  // LogRetention limits them by size
-       .preallocates_on_thread = options_.preallocates_on_thread},
+       .start_job = options_.start_job},
       [&contents](const wal::RecordView& record) { contents.add(record); }, {}, supersedes);
   if (!log) return log.error();
   log_ = std::move(*log);
