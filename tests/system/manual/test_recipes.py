@@ -44,6 +44,7 @@ NOT_RUN = {
     "commands.md": {"redraft-admin ": "names a command"},
     "configuration.md": {"redis-cli --cluster": "names a client", "redraft-admin bootstrap": "names a command",
                          "redraft-server proxy": "names a command"},
+    "troubleshooting.md": {"is degraded:": "sample output"},
     "glossary.md": {"redraft-server proxy": "names a command"},
     "connect.md": {
         **dict.fromkeys(("hello.", "Hello.java"), "test_examples.py runs it, with the library installed"),

@@ -291,6 +291,7 @@ ELSEWHERE = {
     "tests/system/settings/test_min_replicas.py": "min-replicas-max-lag",
     "tests/system/settings/test_restarts.py": "aclfile databases feature-level-max replicaof",
     "tests/system/admin/test_shards.py": "leader-spread machine-name",
+    "tests/system/degraded/test_degraded.py": "leader-health-checks proxy-indoubt-timeout",
     "tests/system/documents/test_vectors.py": "search-graph-min-vectors",
     "tests/system/shards/sharded.py": "initial-slots meet",
     "tests/system/shards/test_catalog.py": "cross-shard-max-bytes",
