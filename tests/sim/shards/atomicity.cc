@@ -28,6 +28,12 @@ Verdict AtomicityCheck::applied(const store::ShardState& state) {
   return std::nullopt;
 }
 
+void AtomicityCheck::recovered(const store::ShardState& copy) {
+  std::erase_if(committed_, [&copy](const LockName& lock) {
+    return lock.attempt.shard == copy.self && !copy.decisions.contains(lock.attempt);
+  });
+}
+
 Verdict AtomicityCheck::check(const LockName& lock) const {
   if (!committed_.contains(lock) || !aborted_.contains(lock)) return std::nullopt;
   return "shard " + std::to_string(lock.attempt.shard) + " has committed attempt " +

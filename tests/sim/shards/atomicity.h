@@ -19,6 +19,8 @@ class AtomicityCheck {
   void logged(store::ShardId shard, const replica::ShardStep& step);
   // Call it with each shard's newest state.
   [[nodiscard]] Verdict applied(const store::ShardState& state);
+  // Call it when a shard is recovered from a copy. The decisions that the copy lacks are lost with the shard's quorum.
+  void recovered(const store::ShardState& copy);
 
  private:
   struct LockName {
