@@ -226,9 +226,8 @@ void play_stale_copy(Stage& stage) {
   lost.lose();
   lost.release_slots();
   stage.recover_alone(survivor, true);
-  stage.await(kOneSecond_us, "a recovered node does not apply its log", [&] {
-    return survivor.replica().raft()->applied_index() == survivor.replica().raft()->last_index();
-  });
+  stage.await(kOneSecond_us, "a recovered node does not apply its log",
+              [&] { return survivor.replica().raft()->applied_index() == survivor.replica().raft()->last_index(); });
   stage.cluster.atomicity.recovered(survivor.replica().store()->shards());
   const Answer early = stage.ask(Address{&survivor}, {{"GET", leaves}});
   stage.require(!succeeded(early), "a copy serves before it is reattached");
