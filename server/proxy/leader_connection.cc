@@ -21,6 +21,7 @@ constexpr std::uint64_t kElectionsAwaited = 3;  // a failover rarely takes more 
 constexpr std::uint64_t kSilenceOfHung_ms = 500;
 constexpr std::uint64_t kSilenceOfLive_ms = 5000;
 constexpr std::uint64_t kHeartbeatsStopped_ms = 4 * multiplex::Socket::kHeartbeatInterval_ms;
+constexpr std::uint64_t kLongCommand_ms = 2000;
 constexpr std::uint32_t kRedirectsMax = 3;  // nodes may redirect to each other for a while
 
 }  // namespace
@@ -204,12 +205,18 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
     if (shard_ != kOwnShard) proxied_.note_unreachable();
     connect("");
   }
-  if (upstream_.may_reroute && proxied_.open() && !proxied_.can_move()) upstream_.may_reroute = false;
+  if (upstream_.may_reroute && proxied_.open()) upstream_.may_reroute = proxied_.can_move() && !awaits_long_command();
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (proxied_.open() || !has_waited_enough(leaderless_ms_)) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (!awaits_attempt_) refuse_waiting();
+}
+
+// A new link would not learn the outcome before the command has ended, and the request could time out meanwhile.
+bool LeaderConnection::awaits_long_command() const {
+  return proxied_.awaits_reply() && !proxied_.has_blocked() &&
+         now_ms_ > proxied_.unanswered_since_ms() + kLongCommand_ms;
 }
 
 // Returns true if the waiting requests are to be refused. The writes in doubt come first, with their own deadline.

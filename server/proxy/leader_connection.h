@@ -64,6 +64,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   [[nodiscard]] bool asks_own_node() const { return shard_ == kOwnShard && !upstream_.is_standalone(); }
   [[nodiscard]] bool has_newer_leader() const;
   void refuse_waiting();
+  [[nodiscard]] bool awaits_long_command() const;
   [[nodiscard]] std::uint64_t outcome_deadline_ms(std::uint64_t lost_ms) const;
   [[nodiscard]] bool has_waited_enough(std::uint64_t lost_ms);
   void handle_lost_link(multiplex::End end);

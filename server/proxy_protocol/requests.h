@@ -187,7 +187,7 @@ struct AskView {
   static auto fields(auto& self) { return std::tie(self.report); }
 };
 
-// Measures the round trip of a route. The reply is +OK.
+// Measures the round trip of a route. The reply is +OK, or -BUSY during a long script.
 struct Ping : NoFields {
   static constexpr std::string_view kName = "PING";
 };

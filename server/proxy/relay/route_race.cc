@@ -10,6 +10,7 @@ constexpr std::uint64_t kRaceMin_ms = 3000;
 constexpr std::uint64_t kRaceMax_ms = 10'000;
 constexpr std::uint32_t kLossesMin = 4;
 constexpr std::uint32_t kPingsMin = 10;
+constexpr std::uint64_t kPingStuck_us = 300'000;
 
 bool is_clearly_slower(std::uint64_t one_us, std::uint64_t other_us) {
   constexpr std::uint64_t kMargin_us = 2000;
@@ -24,7 +25,9 @@ RouteRace::Runner::Runner(Links& links, const std::string& leader, std::string v
       opening(host, links.credentials(), route, leader, links.credentials().proof_for_any_node(),
               protocol::WatchCluster{}) {}
 
+// A leader in a long script answers -BUSY, at intervals that favour one connection or the other.
 void RouteRace::Runner::on_data(std::string_view bytes) {
+  if (bytes.starts_with('-')) has_failed = true;
   if (bytes.ends_with('\n')) answered_us = host.now_us();
 }
 
@@ -71,11 +74,13 @@ void RouteRace::judge(std::uint64_t current_us, std::uint64_t challenger_us) {
 // The lost time decides, because a relay on a busy machine often loses by a little, and a lossy path rarely but by
 // much.
 bool RouteRace::is_challenger_better() const {
-  return !challenger_.has_failed && current_.losses >= kLossesMin && current_.lost_us >= 3 * challenger_.lost_us;
+  return !current_.has_failed && !challenger_.has_failed && current_.losses >= kLossesMin &&
+         current_.lost_us >= 3 * challenger_.lost_us;
 }
 
 bool RouteRace::is_challenger_as_good() const {
-  return !challenger_.has_failed && pings_ >= kPingsMin && challenger_.losses == 0;
+  const bool is_stuck = sent_us_ && !challenger_.answered_us && host_.now_us() > *sent_us_ + kPingStuck_us;
+  return !challenger_.has_failed && !is_stuck && pings_ >= kPingsMin && challenger_.losses == 0;
 }
 
 // A race lasts longer while the current route is behind, because a lossy path loses only a few pings.

@@ -76,6 +76,10 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
   }
   if (command != nullptr && command->id == CommandId::kClientProxied) {
     if (proxied_.confirm_mark(session, arguments)) return true;
+    if (session.proxy.watches && scripts_.busy() && protocol::parse<protocol::Ping>(arguments)) {
+      output_.answer(session, [](resp::Writer& reply) { reply.error("BUSY A script is running"); });
+      return true;
+    }
     if (ProxiedClients::note_readers(session, arguments) || proxied_.proofs().screen(session, arguments)) return true;
   }
   // A connection that begins with this command stays at its node, because a proxy port needs a leader.

@@ -219,6 +219,15 @@ class Throttled(unittest.TestCase):
             ask(leader, "SAVE")
         self.assertEqual(term_of(followers), term)
 
+    def test_a_long_script_causes_no_detour(self):
+        cluster = self.enterContext(Cluster(options=("--busy-reply-threshold", "200"), short_timeout=True))
+        proxy = self.enterContext(StandaloneProxy(cluster.nodes))
+        script = "for i = 1, 2500000 do redis.call('SET', 'k', i) for _ = 1, 4 do redis.call('GET', 'k') end end"
+        with proxy.connect(timeout=300) as client:
+            client.ask("EVAL", script, 0)
+            self.assertEqual(client.ask("GET", "k"), b"2500000")
+        self.assertNotIn("through the node", proxy.log.read_text())
+
     def test_with_the_checks_off_the_leader_only_reports(self):
         cluster, leader, followers, clients = self.start("--leader-health-checks", "no")
         term = term_of(followers)
@@ -263,6 +272,6 @@ class Outcomes(unittest.TestCase):
         writer.send("INCR", "n")
         wait_for(lambda: raft_info(leader)["raft_last_index"] != written, "logged write")
         leader.kill()
-        self.assertRegex(late.call("SET", "late", 1).value, b"^CLUSTERDOWN")
+        self.assertRegex(late.call("GET", "n").value, b"^CLUSTERDOWN")
         cluster.start()
         self.assertEqual((writer.read().plain(), late.ask("GET", "n")), (2, b"2"))
