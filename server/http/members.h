@@ -32,7 +32,7 @@ struct Member {
   double leader_priority = 0;
   std::string version;  // empty if unknown
   std::string commit;
-  // What was measured if the member, or the path to it, is degraded. Both are empty for a member that is down.
+  // The measurement if the member, or the path to it, is degraded. Both are empty for a member that is down.
   std::string degraded_reason;
   std::string degraded_path;
   const Info::Field* report = nullptr;  // the member's field in the Info, with its other figures

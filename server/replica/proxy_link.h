@@ -33,7 +33,7 @@ struct RelayRequest {
   std::uint64_t own_leader = 0;  // that leader's node id, or 0 if it leads another shard
 };
 
-// What a proxy has said and proven in CLIENT PROXIED LOCAL LINK or RELAY.
+// A proxy's proven request in CLIENT PROXIED LOCAL LINK or RELAY.
 struct LinkRequest {
   std::string name;
   std::string identities;  // "from to"; empty for the proxy of this process

@@ -123,7 +123,7 @@ std::string Opening::handshake() const {
 void Opening::fail(Failure failure) {
   if (attempt_ != nullptr) attempt_->avoid_address();
   state_ = State::kFailed;
-  // What the relay has refused says nothing about the final node.
+  // A refusal by the relay says nothing about the final node.
   failure_ = after_relay_ ? Failure{"the relay has failed: " + failure.reason} : std::move(failure);
 }
 

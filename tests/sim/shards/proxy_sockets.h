@@ -50,7 +50,7 @@ class ProxySockets final : private ClientEnd {
   bool ignores_cuts = false;
   // A standalone proxy is on no machine of the network, so only this cuts it off from a node.
   std::set<const Node*> unreachable;
-  // What the path to a node does to the bytes of both directions, also on later connections.
+  // A fault of the path to a node. It affects both directions, and later connections too.
   struct PathFault {
     std::uint64_t delay_us = 0;
     std::uint64_t loss_percent = 0;
