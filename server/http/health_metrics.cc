@@ -41,7 +41,7 @@ void add_health_metrics(const Info& info, const std::string& read_error, Exposit
   }
   page.family("redraft_degraded", "gauge", "Whether this node is clearly worse off than another one, for this cause.");
   const Info::Field* const own = info.find("node" + std::string(info.text("raft_node_id")));
-  for (const std::string_view cause : {"paused", "cpu", "delay", "loss", "unreachable"}) {
+  for (const std::string_view cause : {"paused", "cpu", "delay", "loss", "unreachable", "client_port"}) {
     page.sample({{"cause", cause}}, own != nullptr && own->part("degraded") == cause ? 1 : 0);
   }
   page.family("redraft_weak_setting", "gauge", "Whether the value of this setting weakens a guarantee.");

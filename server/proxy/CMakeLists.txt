@@ -7,7 +7,7 @@ add_library(proxy_core
   legacy/dialect.cc legacy/id_resends.cc legacy/write_ids.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
   memory/client_memory.cc memory/message_turns.cc
-  relay/detour.cc relay/relay.cc relay/route_race.cc
+  relay/detour.cc relay/port_check.cc relay/relay.cc relay/route_race.cc
   routing/every_leader_request.cc routing/ordered_replies.cc routing/pipeline_batch.cc routing/request_groups.cc
   routing/request_router.cc routing/script_texts.cc routing/shard_connections.cc routing/shard_directory.cc
   watch/leader_watch.cc watch/member_checks.cc watch/near_follower.cc watch/node_query.cc watch/shard_log.cc)

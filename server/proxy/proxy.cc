@@ -86,16 +86,18 @@ void Proxy::tick() {
 }
 
 void Proxy::choose_routes(bool is_stalled) {
-  std::map<std::string, ShardId> leaders;
-  if (upstream_.leader) leaders[upstream_.leader->address] = kOwnShard;
-  for (const auto& [shard, leader] : upstream_.routes.others()) leaders.emplace(leader.address, shard);
+  std::map<std::string, std::pair<ShardId, std::uint64_t>> leaders;  // the shard and the term, by address
+  if (upstream_.leader) leaders.try_emplace(upstream_.leader->address, kOwnShard, upstream_.leader->term);
+  for (const auto& [shard, leader] : upstream_.routes.others()) leaders.try_emplace(leader.address, shard, leader.term);
   std::erase_if(detours_, [&leaders](const auto& detour) { return !leaders.contains(detour.first); });
   upstream_.links.for_each([&leaders](Link& link) {
     if (!leaders.contains(link.address())) link.set_routes({""});
   });
-  for (const auto& [address, shard] : leaders) {
+  for (const auto& [address, leader] : leaders) {
+    const auto [shard, term] = leader;
     Detour& detour = detours_.try_emplace(address, upstream_, address).first->second;
     detour.tick(upstream_.links.to(shard, address), {&watch_.queries(), &checks_.queries()}, is_stalled);
+    upstream_.complaints.update(shard, term, address, detour.port().delay_us(), upstream_.host.now_ms());
   }
 }
 

@@ -9,6 +9,7 @@
 #include "server/proxy/host.h"
 #include "server/proxy/link/links.h"
 #include "server/proxy/memory/client_memory.h"
+#include "server/proxy/relay/complaints.h"
 #include "server/proxy/routing/shard_directory.h"
 #include "server/proxy/statistics.h"
 
@@ -62,6 +63,7 @@ struct Upstream {
   std::uint64_t memory_closed_ms = 0;  // when a client was last closed for lack of memory, or 0
   std::uint64_t close_warned_ms = 0;
   std::string report = {};  // what a standalone proxy tells the nodes of itself
+  Complaints complaints = {};
 
   [[nodiscard]] bool is_standalone() const { return links.credentials().is_standalone(); }
   // Counts and logs the end of a client's connection. `peer` is its address, and `detail` may be empty.

@@ -182,6 +182,8 @@ struct Forged : NoFields {
 
 struct AskView {
   static constexpr std::string_view kName = "VIEW";
+  // Begins the last field of a report to a leader that is slow on every route.
+  static constexpr std::string_view kComplaint = ",port_delay_usec=";
   // The status report of a standalone proxy, as "name=value,...". The node shows it in INFO proxies.
   std::optional<std::string_view> report = {};
   static auto fields(auto& self) { return std::tie(self.report); }

@@ -64,7 +64,7 @@ struct PeerAddress {
   friend bool operator==(const PeerAddress&, const PeerAddress&) = default;
 };
 
-// What the kernel has counted on one peer connection.
+// The kernel's counters of one peer connection.
 struct LinkCounters {
   std::uint64_t sent_segments = 0;
   std::uint64_t lost_segments = 0;  // those that were retransmitted, and had not just been late
@@ -136,7 +136,7 @@ class Host {
   virtual void start_cpu_trial() {}
   // Returns that share in percent, once, when the trial has ended.
   [[nodiscard]] virtual std::optional<std::uint64_t> take_cpu_trial() { return std::nullopt; }
-  // Returns the id of this node's leader if a relay has failed to connect to it since the last call, or else 0.
+  // Returns the id of this node's leader if a relay has failed to reach it since the last call, or else 0.
   [[nodiscard]] virtual std::uint64_t take_unreachable_leader() { return 0; }
 
   // Calls another server of Redis's protocol; `Replica::call_done` follows. False when this host reaches none.

@@ -14,6 +14,7 @@ constexpr std::uint64_t kUnneededMax_ms = 60'000;
 constexpr std::uint64_t kFailureCounts_ms = 5000;  // longer than an attempt, and the wait before it
 constexpr std::size_t kIdleHandshakesMax = 64;
 constexpr std::uint64_t kEndRepeatsWithin_ms = 10'000;
+constexpr std::uint64_t kTimeoutMin_ms = 500;
 
 }  // namespace
 
@@ -41,6 +42,7 @@ void Link::keep_up() {
 void Link::step() {
   if (streams_ != nullptr && streams_->ended()) {
     was_silent_ = streams_->ended() == multiplex::End::kLinkSilent;
+    count_timeout();
     enter(State::kDown);
     // A direct link gets a second chance, because most links end with their node or by a passing fault.
     const bool repeats = ended_ms_ && host_.now_ms() <= *ended_ms_ + kEndRepeatsWithin_ms;
@@ -106,12 +108,17 @@ void Link::enter(State state) {
 }
 
 void Link::fail(Failure failure) {
-  enter(State::kDown);
   const bool is_refused = failure.kind == Failure::Kind::kRefused;
+  if (!is_refused) count_timeout();
+  enter(State::kDown);
   if (route_.empty() || is_refused || failure_.reason.empty()) failure_ = std::move(failure);
   if (!is_refused) set_route(route_after(route_), failure_.reason);
   failed_ms_ = host_.now_ms();
   while (!waiters_.empty()) waiters_.front()->proceed();
+}
+
+void Link::count_timeout() {
+  if (entered_ms_ && host_.now_ms() >= *entered_ms_ + kTimeoutMin_ms) ++timeouts_;
 }
 
 void Link::connect() {

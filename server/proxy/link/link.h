@@ -74,6 +74,8 @@ class Link {
   void reroute(std::string route, std::string reason);
   // Returns why the link has last left the direct route.
   [[nodiscard]] const std::string& detour_reason() const { return detour_reason_; }
+  // Counts the ends and failed attempts that did not come at once, and so may be timeouts.
+  [[nodiscard]] std::uint64_t timeouts() const { return timeouts_; }
 
   // Call these in each event loop iteration, outside the sockets' callbacks: before and after the clients act.
   void step();
@@ -87,6 +89,7 @@ class Link {
   void connect();
   void continue_opening();
   void fail(Failure failure);
+  void count_timeout();
   void set_route(std::string route, std::string reason);
   [[nodiscard]] bool admits_idle_waiter() const;
 
@@ -107,6 +110,7 @@ class Link {
   std::vector<std::string> routes_{""};
   std::string route_;
   std::string detour_reason_;
+  std::uint64_t timeouts_ = 0;
 
   std::optional<Opening> opening_;                   // while it is kOpening
   std::unique_ptr<multiplex::Multiplexer> streams_;  // while it is kOpen

@@ -12,7 +12,6 @@ namespace {
 constexpr std::uint32_t kSuspicionOfStall = 8;
 constexpr std::uint32_t kSuspicionOfSlowQuestion = 3;
 constexpr std::uint32_t kSuspicionMax = 40;
-constexpr std::uint64_t kSlowMargin_us = 2000;
 constexpr std::uint64_t kRacePause_ms = 2000;
 constexpr std::uint64_t kDetourMin_ms = 4000;
 constexpr std::uint32_t kDetourDoublingsMax = 7;
@@ -30,6 +29,8 @@ const NodeQuery* find_query(const Detour::Queries& queries, const std::string& a
 
 void Detour::tick(Link& link, const Queries& queries, bool is_stalled) {
   link.set_routes(list_routes(queries));
+  const bool is_slow = seems_slow(queries, link.route_after(link.route()));
+  port_.tick(link, find_query(queries, leader_), is_slow);
   const bool is_open = link.state() == Link::State::kOpen;
   if (!is_open || (race_ && race_->current() != link.route())) {
     race_.reset();
@@ -44,10 +45,10 @@ void Detour::tick(Link& link, const Queries& queries, bool is_stalled) {
   }
   if (race_) {
     if (!race_->has_ended()) return race_->tick();
-    finish_race(*race_);
+    finish_race(*race_, queries);
     return race_.reset();
   }
-  if (is_stalled || seems_slow(queries, link.route_after(link.route()))) {
+  if (is_stalled || is_slow) {
     suspicion_ = std::min(suspicion_ + (is_stalled ? kSuspicionOfStall : kSuspicionOfSlowQuestion), kSuspicionMax);
   } else if (suspicion_ > 0) {
     --suspicion_;
@@ -89,7 +90,7 @@ bool Detour::seems_slow(const Queries& queries, const std::string& relay) const 
   const NodeQuery* const other = find_query(queries, relay);
   if (direct == nullptr || other == nullptr || !direct->view() || !other->view()) return false;
   const std::uint64_t relayed_us = other->round_trip_us() + other->view()->leader_round_trip_us;
-  return direct->last_round_trip_us() > 2 * relayed_us + kSlowMargin_us;
+  return RouteRace::is_clearly_slower(direct->last_round_trip_us(), relayed_us);
 }
 
 void Detour::follow_route(const Link& link) {
@@ -118,14 +119,18 @@ void Detour::start_race(const Link& link) {
   if (challenger_ != link.route()) race_.emplace(upstream_.links, leader_, link.route(), challenger_);
 }
 
-void Detour::finish_race(const RouteRace& race) {
+void Detour::finish_race(const RouteRace& race, const Queries& queries) {
   const std::uint64_t now_ms = upstream_.host.now_ms();
-  next_race_ms_ = now_ms + kRacePause_ms;
   suspicion_ = 0;
   const bool is_better = race.is_challenger_better();
   if (race.challenger().empty() ? now_ms >= return_ms_ && (is_better || race.is_challenger_as_good()) : is_better) {
     chosen_ = {race.challenger(), race.measurement()};
+    return;
   }
+  next_race_ms_ = now_ms + kRacePause_ms;
+  const NodeQuery* const relay = find_query(queries, race.relay());
+  if (relay == nullptr || !relay->view() || !relay->view()->leader) return;
+  if (relay->view()->leader->address == leader_) port_.judge(race, find_query(queries, leader_), *relay->view());
 }
 
 }  // namespace redraft::proxy

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/proxy/relay/port_check.h"
 #include "server/proxy/relay/route_race.h"
 #include "server/proxy/upstream.h"
 #include "server/proxy/watch/node_query.h"
@@ -32,6 +33,7 @@ class Detour {
   [[nodiscard]] bool wants_reroute() const { return chosen_.has_value(); }
   // Returns a phrase to follow "the proxy" if the link has been relayed for a while, and otherwise an empty string.
   [[nodiscard]] const std::string& description() const { return description_; }
+  [[nodiscard]] const PortCheck& port() const { return port_; }
 
  private:
   struct Choice {
@@ -43,7 +45,7 @@ class Detour {
   [[nodiscard]] bool seems_slow(const Queries& queries, const std::string& relay) const;
   void follow_route(const Link& link);
   void start_race(const Link& link);
-  void finish_race(const RouteRace& race);
+  void finish_race(const RouteRace& race, const Queries& queries);
 
   Upstream& upstream_;
   const std::string leader_;
@@ -56,6 +58,7 @@ class Detour {
   std::uint64_t return_ms_ = 0;       // the link does not return to the direct route before this time
   std::uint32_t recent_detours_ = 0;  // each one doubles that wait
   std::string description_;
+  PortCheck port_{upstream_.host};
 };
 
 }  // namespace redraft::proxy

@@ -19,8 +19,17 @@ Relay::Relay(Host& host, std::unique_ptr<multiplex::Socket> proxy, const std::st
 }
 
 bool Relay::step() {
-  if (leader_.socket == nullptr) return !leader_.has_ended && host_.now_ms() < began_ms_ + kRelayConnectMax_ms;
+  if (leader_.socket == nullptr) return !leader_.has_ended && !is_late();
   return proxy_.forward_to(leader_) && leader_.forward_to(proxy_);
+}
+
+bool Relay::is_leader_unreachable() const {
+  const bool has_refused = leader_.socket == nullptr && leader_.has_ended;
+  return attempt_ != nullptr && !leader_.has_spoken && (has_refused || is_late());
+}
+
+bool Relay::is_late() const {
+  return host_.now_ms() >= began_ms_ + kRelayConnectMax_ms;
 }
 
 void Relay::Side::adopt(std::unique_ptr<multiplex::Socket> connected) {

@@ -20,12 +20,15 @@ class Relay {
 
   // Call it in each event loop iteration, outside the sockets' callbacks. Returns false if the relay has ended.
   [[nodiscard]] bool step();
-  // Returns true if the relay has ended because the leader's port has refused the connection or has not answered.
-  [[nodiscard]] bool is_leader_unreachable() const { return attempt_ != nullptr && leader_.socket == nullptr; }
+  // Returns true if the leader's port has refused the connection, or has been silent from the start.
+  [[nodiscard]] bool is_leader_unreachable() const;
 
  private:
   struct Side final : multiplex::ByteStream::Owner {
-    void on_data(std::string_view bytes) override { input.append(bytes); }
+    void on_data(std::string_view bytes) override {
+      input.append(bytes);
+      has_spoken = true;
+    }
     void on_end(multiplex::End) override { has_ended = true; }
     void on_written() override {}
     void adopt(std::unique_ptr<multiplex::Socket> connected);
@@ -34,8 +37,11 @@ class Relay {
 
     std::unique_ptr<multiplex::Socket> socket;
     std::string input;
+    bool has_spoken = false;
     bool has_ended = false;
   };
+
+  [[nodiscard]] bool is_late() const;
 
   Host& host_;
   const std::uint64_t began_ms_ = host_.now_ms();

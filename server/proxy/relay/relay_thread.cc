@@ -60,9 +60,9 @@ void RelayThread::start_added() {
 
 void RelayThread::end_turn() {
   relays_.remove_if([this](const Running& running) {
-    if (running.relay->step()) return false;
+    const bool continues = running.relay->step();
     if (running.relay->is_leader_unreachable() && running.own_leader != 0) unreachable_leader_ = running.own_leader;
-    return true;
+    return !continues;
   });
   if (relays_.empty()) uv_timer_stop(ticks_.get());
 }

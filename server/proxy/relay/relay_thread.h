@@ -28,7 +28,7 @@ class RelayThread {
   RelayThread& operator=(const RelayThread&) = delete;
 
   void add(std::unique_ptr<net::PassedClient> proxy, const replica::RelayRequest& request);
-  // Returns the id of this node's leader if a relay has failed to connect to it since the last call, or else 0.
+  // Returns the id of this node's leader if a relay has failed to reach it since the last call, or else 0.
   [[nodiscard]] std::uint64_t take_unreachable_leader() { return unreachable_leader_.exchange(0); }
 
  private:

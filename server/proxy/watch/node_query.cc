@@ -1,5 +1,7 @@
 #include "server/proxy/watch/node_query.h"
 
+#include <algorithm>
+
 #include "resp/reply_reader.h"
 
 namespace redraft::proxy {
@@ -40,7 +42,11 @@ void NodeQuery::ask(std::uint64_t interval_s) {
   }
   if (!report_.empty() && (!view_ || host.now_ms() >= reported_ms_ + kReportEvery_ms)) {
     reported_ms_ = host.now_ms();
-    output_ += protocol::encode(protocol::AskView{"interval_seconds=" + std::to_string(interval_s) + ',' + report_});
+    std::string report = "interval_seconds=" + std::to_string(interval_s) + ',' + report_;
+    if (const std::uint64_t delay_us = complaints_.about(address_); delay_us != 0) {
+      report += std::string(protocol::AskView::kComplaint) + std::to_string(delay_us);
+    }
+    output_ += protocol::encode(protocol::AskView{report});
   } else {
     output_ += protocol::encode(protocol::AskView{});
   }
@@ -54,6 +60,10 @@ void NodeQuery::confirm(std::uint64_t mark) {
   if (socket_ == nullptr || socket_->unsent() > 0) return;
   output_ += protocol::encode(protocol::ConfirmMark{mark});
   socket_->write(output_);
+}
+
+std::uint64_t NodeQuery::last_round_trip_us() const {
+  return std::max(round_trips_.newest_us(), awaited_replies_ > 0 ? links_.host().now_us() - asked_us_ : 0);
 }
 
 bool NodeQuery::is_overdue() const {

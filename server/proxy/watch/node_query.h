@@ -24,7 +24,10 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
  public:
   // An empty `address` is that of this process's node.
   NodeQuery(Upstream& upstream, std::string address)
-      : links_(upstream.links), report_(upstream.report), address_(std::move(address)) {}
+      : links_(upstream.links),
+        report_(upstream.report),
+        complaints_(upstream.complaints),
+        address_(std::move(address)) {}
 
   // Asks unless the previous question is unanswered. The node is told to expect the next within `interval_s`.
   void ask(std::uint64_t interval_s = 1);
@@ -38,7 +41,8 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
   [[nodiscard]] std::uint64_t view_ms() const { return view_ms_; }
   // Returns the shortest time that a recent question has taken. Requires a view.
   [[nodiscard]] std::uint64_t round_trip_us() const { return round_trips_.shortest_us(); }
-  [[nodiscard]] std::uint64_t last_round_trip_us() const { return round_trips_.newest_us(); }
+  // Returns the time that the last question has taken, or that of the unanswered one so far if it is longer.
+  [[nodiscard]] std::uint64_t last_round_trip_us() const;
   // Returns why there is no view. The reason is empty until the first failure.
   [[nodiscard]] const Opening::Failure& failure() const { return failure_; }
   // Returns true if the last question has been unanswered for seconds.
@@ -55,6 +59,7 @@ class NodeQuery final : private multiplex::ByteStream::Owner {
 
   Links& links_;
   const std::string& report_;
+  const Complaints& complaints_;
   const std::string address_;
   std::optional<Opening> opening_;
   std::uint64_t next_opening_ms_ = 0;

@@ -20,6 +20,7 @@ constexpr std::uint64_t kStalledMin_percent = 20;
 constexpr std::uint64_t kBusyLoop_percent = 75;
 constexpr std::uint64_t kHeavyTraffic_bytes_per_s = 1'000'000;
 constexpr std::uint64_t kCpuNeededMax_percent = 90;
+constexpr std::uint64_t kStarvedShareMax_percent = 60;  // a neighbour with the same priority leaves about half
 // Only a leader makes the others run trials. Any other node assumes this result.
 constexpr std::uint64_t kAssumedTrial_percent = 50;
 constexpr std::uint64_t kTrialCounts_us = 1'500'000;
@@ -27,6 +28,8 @@ constexpr std::uint64_t kTrialPause_us = 500'000;
 constexpr std::uint32_t kTrialDoublingsMax = 6;
 constexpr std::uint64_t kForgetTrials_us = 60'000'000;
 constexpr std::uint64_t kProxiesSilent_us = 2'000'000;
+constexpr std::uint64_t kIdleMax_percent = 50;
+constexpr std::uint64_t kIdleMin_us = 2'500'000;  // until then, the load could explain a slow client port
 constexpr PathQuality kNoQuorum{.delay_us = UINT32_MAX, .loss_ppm = 1'000'000};
 
 bool is_clearly_worse(std::uint64_t figure, std::uint64_t peer_figure, std::uint64_t margin) {
@@ -88,6 +91,11 @@ void HealthCheck::measure() {
                     bytes_per_s >= std::max(kHeavyTraffic_bytes_per_s, peak_bytes_per_s_ / 4 * 3);
   own_.quorum = measure_quorum();
 
+  const std::uint64_t turns_us = node_.statistics().turns_us.total;
+  const std::uint64_t busy_us = minus_or_zero(turns_us, std::exchange(turns_us_, turns_us));
+  const bool is_idle = 100 * busy_us < kIdleMax_percent * elapsed_us && own_.process_percent < kIdleMax_percent;
+  if (own_.overloaded || !is_idle) idle_since_us_ = now_us;
+
   unreachable_leader_ = host.take_unreachable_leader();
   if (const std::optional<std::uint64_t> percent = host.take_cpu_trial()) {
     trial_percent_ = *percent;
@@ -126,9 +134,11 @@ HealthCheck::Shortage HealthCheck::find_shortage(const PeerStatus& peer) const {
   if (is_clearly_worse(own_.paused_percent, peer.paused_percent, kStalledMin_percent)) {
     shortage = {{Kind::kPaused, own_.paused_percent, peer.paused_percent}, own_.process_percent * 3 / 2 + 5};
   } else if (is_clearly_worse(own_.waiting_percent, peer.waiting_percent, kStalledMin_percent)) {
-    const std::uint64_t share_percent = 100 * own_.running_percent / (own_.running_percent + own_.waiting_percent);
+    const std::uint64_t share_percent =
+        std::max(100 * own_.running_percent / (own_.running_percent + own_.waiting_percent), own_.process_percent);
+    if (share_percent > kStarvedShareMax_percent) return {};
     shortage = {{Kind::kStarved, own_.waiting_percent, peer.waiting_percent},
-                3 * std::max(share_percent, own_.process_percent) + 10};
+                std::min(3 * share_percent + 10, kCpuNeededMax_percent)};
   }
   return shortage.needed_percent <= kCpuNeededMax_percent ? shortage : Shortage{};
 }
@@ -144,11 +154,19 @@ Symptom HealthCheck::compare_with(std::uint64_t node) const {
   const std::uint64_t trial_percent = asks_for_trials() ? peer->cpu_trial_percent : kAssumedTrial_percent;
   if (shortage.symptom && trial_percent >= shortage.needed_percent) return shortage.symptom;
   if (own_.overloaded || own_.quorum.delay_us == kNoQuorum.delay_us) return {};
-  if (peer->unreachable_leader == node_.self().node && node_.group().raft_leads() &&
-      !node_.clients().proxied().reports().has_heard_any_since(minus_or_zero(measured_us_, kProxiesSilent_us))) {
-    return {Kind::kUnreachable, node, 0};
+  const Symptom of_paths = compare_paths(own_.quorum, {peer->quorum_delay_us, peer->quorum_loss_ppm});
+  return of_paths || !node_.group().raft_leads() ? of_paths : judge_client_port(*peer);
+}
+
+Symptom HealthCheck::judge_client_port(const PeerStatus& peer) const {
+  if (measured_us_ < idle_since_us_ + kIdleMin_us) return {};
+  const ProxyReports& proxies = node_.clients().proxied().reports();
+  const std::uint64_t since_us = minus_or_zero(measured_us_, kProxiesSilent_us);
+  if (!proxies.has_heard_any_since(since_us)) {
+    return peer.unreachable_leader == node_.self().node ? Symptom{Kind::kUnreachable} : Symptom{};
   }
-  return compare_paths(own_.quorum, {peer->quorum_delay_us, peer->quorum_loss_ppm});
+  const std::uint64_t delay_us = proxies.worst_complaint_us(since_us);
+  return delay_us != 0 ? Symptom{Kind::kSlowPort, delay_us} : Symptom{};
 }
 
 // A result that would satisfy the leader is renewed at once. Trials back off while all machines are equally slow.

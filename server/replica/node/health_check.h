@@ -52,6 +52,7 @@ class HealthCheck {
   [[nodiscard]] std::optional<PeerStatus> report_of(std::uint64_t node) const;
   [[nodiscard]] Shortage find_shortage(const PeerStatus& peer) const;
   [[nodiscard]] bool asks_for_trials() const;
+  [[nodiscard]] Symptom judge_client_port(const PeerStatus& peer) const;
   void judge_paths();
 
   Node& node_;
@@ -59,7 +60,9 @@ class HealthCheck {
   std::uint64_t measured_us_ = 0;
   CpuCounters cpu_;  // at that time
   std::uint64_t client_bytes_ = 0;
+  std::uint64_t turns_us_ = 0;
   std::uint64_t peak_bytes_per_s_ = 0;
+  std::uint64_t idle_since_us_ = 0;  // since then, the node has had time for every ping
   std::uint64_t unreachable_leader_ = 0;
   std::uint64_t cpu_needed_percent_ = 0;
 

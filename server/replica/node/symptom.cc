@@ -20,6 +20,8 @@ std::string_view Symptom::name() const {
       return "loss";
     case Kind::kUnreachable:
       return "unreachable";
+    case Kind::kSlowPort:
+      return "client_port";
   }
   return "unknown";  // from a newer release
 }
@@ -38,21 +40,26 @@ std::string Symptom::describe() const {
     case Kind::kLoss:
       return fmt::format("{:.1f} % of its packets are lost (elsewhere {:.1f} %)", own / 1e4, other / 1e4);
     case Kind::kUnreachable:
-      return fmt::format("no proxy reaches its client port and neither does node {}", figure);
+      return "no proxy reaches its client port and neither does another node";
+    case Kind::kSlowPort:
+      return fmt::format("a proxy waits {:.1f} ms for its client port on the best route", own / 1e3);
     case Kind::kNone:
       break;
   }
   return {};
 }
 
-// An unreachable port has been tried for seconds already, and clients are about to get errors.
 bool Evidence::add(const Symptom& symptom) {
-  constexpr std::uint32_t kScoreOfVerdict = 3;
   constexpr std::uint32_t kScoreMax = 5;
+  constexpr std::uint64_t kMildLoss_ppm = 30'000;
+  using enum Symptom::Kind;
   const bool had_verdict = static_cast<bool>(verdict_);
   score_ = symptom ? std::min(score_ + 1, kScoreMax) : score_ - std::min(score_, 1U);
-  if (symptom.kind == Symptom::Kind::kUnreachable) score_ = kScoreMax;
-  if (score_ == 0 || (symptom && score_ >= kScoreOfVerdict)) verdict_ = symptom;
+  // A proxy has already tried the client port for seconds.
+  if (symptom.kind == kUnreachable || symptom.kind == kSlowPort) score_ = kScoreMax;
+  // Mild loss is only a few segments a second, which equal paths can also differ by.
+  const std::uint32_t needed = symptom.kind == kLoss && symptom.figure < kMildLoss_ppm ? kScoreMax : 3;
+  if (score_ == 0 || (symptom && score_ >= needed)) verdict_ = symptom;
   return had_verdict != static_cast<bool>(verdict_);
 }
 

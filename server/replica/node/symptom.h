@@ -9,7 +9,7 @@ namespace redraft::replica {
 // A measurement in which a node or a path is clearly worse than another one.
 struct Symptom {
   // Nodes send these numbers in their status.
-  enum class Kind : std::uint8_t { kNone, kPaused, kStarved, kDelay, kLoss, kUnreachable };
+  enum class Kind : std::uint8_t { kNone, kPaused, kStarved, kDelay, kLoss, kUnreachable, kSlowPort };
 
   Kind kind = Kind::kNone;
   std::uint64_t figure = 0;  // in percent, microseconds or parts per million

@@ -54,11 +54,11 @@ struct PeerStatus {
   std::uint64_t overloaded = 0;          // 1 if the sender's load or pauses could explain delay and loss
   std::uint64_t cpu_needed_percent = 0;  // a leader asks for a CPU trial, and a successor must reach this result
   std::uint64_t cpu_trial_percent = 0;   // the result of a trial that has just ended
-  std::uint64_t unreachable_leader = 0;  // the id of a leader to whose client port a relay has just failed to connect
+  std::uint64_t unreachable_leader = 0;  // the id of a leader whose client port a relay has just failed to reach
   std::uint64_t degraded = 0;            // a Symptom::Kind, with its two figures
   std::uint64_t degraded_figure = 0;
   std::uint64_t degraded_peer_figure = 0;
-  // What the sender has measured on its path to the receiver.
+  // The sender's measurements of its path to the receiver.
   std::uint64_t path_baseline_us = 0;
   std::uint64_t path_loss_ppm = 0;
 };

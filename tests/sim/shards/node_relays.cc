@@ -24,9 +24,9 @@ void NodeRelays::add(std::unique_ptr<multiplex::Socket> proxy, const replica::Re
 void NodeRelays::run() {
   relays_.remove_if([this](const Running& running) {
     running.proxy->read_now();
-    if (running.relay->step()) return false;
+    const bool continues = running.relay->step();
     if (running.relay->is_leader_unreachable() && running.own_leader != 0) unreachable_leader = running.own_leader;
-    return true;
+    return !continues;
   });
 }
 

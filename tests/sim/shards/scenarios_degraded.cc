@@ -95,12 +95,15 @@ class LoadedShard {
     node.cpu_wait_us = stage_.random.between(4'000, 20'000);
     node.cpu_percent = 2;
   }
-  void impair_network(const Node& node, const ProxySockets::PathFault& fault) {
+  void impair_client_port(const Node& node, const ProxySockets::PathFault& fault) {
     stage_.count_fault(FaultKind::kSlowLink);
-    Network& network = stage_.cluster.network;
     proxy.sockets().faults[&node] = fault;
+    for (const Node* other : stage_.cluster.nodes()) stage_.cluster.relays_of(*other).sockets().faults[&node] = fault;
+  }
+  void impair_network(const Node& node, const ProxySockets::PathFault& fault) {
+    impair_client_port(node, fault);
+    Network& network = stage_.cluster.network;
     for (const Node* const other : stage_.cluster.nodes()) {
-      stage_.cluster.relays_of(*other).sockets().faults[&node] = fault;
       for (const auto& [from, to] : {std::pair(node.id(), other->id()), std::pair(other->id(), node.id())}) {
         if (fault.delay_us != 0) network.set_delay_us(from, to, fault.delay_us, fault.delay_us + 300);
         network.set_loss_percent(from, to, fault.loss_percent);
@@ -116,7 +119,7 @@ class LoadedShard {
   // Returns a description of the fault.
   std::string make_sick(Node& node) {
     Random& random = stage_.random;
-    switch (random.below(5)) {
+    switch (random.below(9)) {
       case 0:
         throttle(node, random.between(5, 50), random.between(20'000, 400'000));
         return "pauses";
@@ -129,6 +132,20 @@ class LoadedShard {
       case 3:
         impair_network(node, {.loss_percent = random.between(3, 15)});
         return "loss";
+      case 4:
+        impair_client_port(node, {.delay_us = random.between(5'000, 100'000)});
+        return "a delayed client port";
+      case 5: {
+        const std::uint64_t delay_ms = random.between(100, 3000);
+        impair_client_port(node, {.delay_us = 1000 * delay_ms});
+        return "a delay of " + std::to_string(delay_ms) + " ms at the client port";
+      }
+      case 6:
+        impair_client_port(node, {.loss_percent = random.between(5, 15)});
+        return "a lossy client port";
+      case 7:
+        impair_client_port(node, {.size_max = kLargePacket});
+        return "a client port that loses large packets";
       default:
         block_client_port(node);
         return "a blocked client port";
@@ -187,10 +204,21 @@ void chase_leader(Stage& stage, LoadedShard& loaded) {
   stage.require(transfers >= 2 && transfers <= 5, std::to_string(transfers) + " transfers follow one fault");
 }
 
-// The path to the leader drops large packets on every route, so that no relay helps.
+// The client port of every new leader is slow, as it would seem to a proxy that misjudges them all.
+void chase_client_port(Stage& stage, LoadedShard& loaded) {
+  const std::uint64_t first_term = loaded.term();
+  for (int second = 0; second < 60; ++second) {
+    loaded.heal();
+    loaded.impair_client_port(loaded.leader(), {.delay_us = 50'000});
+    stage.wait(kOneSecond_us);
+  }
+  const std::uint64_t transfers = loaded.term() - first_term;
+  stage.require(transfers == 1, "one proxy causes " + std::to_string(transfers) + " transfers");
+}
+
+// The proxy's own network drops large packets, so that neither a relay nor another leader helps.
 void require_error_without_progress(Stage& stage) {
   Shard& shard = *stage.shuffled_shards()[0];
-  const Node& leader = *stage.main_port(shard).node;
   const std::string key = stage.new_key(shard);
   const std::string value(kLargePacket, 'v');
   stage.must({"SET", key, value});
@@ -198,9 +226,7 @@ void require_error_without_progress(Stage& stage) {
   Subscriber& client = stage.subscribe(proxy, {{"EXISTS", key}});
   stage.wait(kOneSecond_us);
   stage.count_fault(FaultKind::kSlowLink);
-  proxy.sockets().faults[&leader] = {.size_max = kLargePacket};
-  for (const Node* node : stage.cluster.nodes())
-    stage.cluster.relays_of(*node).sockets().faults = proxy.sockets().faults;
+  for (const Node* node : stage.cluster.nodes()) proxy.sockets().faults[node] = {.size_max = kLargePacket};
   client.send(stage.random.chance(1, 2) ? Command{"GET", key} : Command{"APPEND", key, value});
   stage.await(12 * kOneSecond_us, "a request neither ends nor makes progress",
               [&] { return client.received().size() == 2; });
@@ -213,6 +239,7 @@ void require_error_without_progress(Stage& stage) {
 void play_degraded_machine(Stage& stage) {
   LoadedShard loaded(stage);
   if (stage.random.chance(1, 10)) return chase_leader(stage, loaded);
+  if (stage.random.chance(1, 10)) return chase_client_port(stage, loaded);
   const std::uint64_t term = loaded.term();
   const bool hits_leader = stage.random.chance(2, 3);
   Node& victim = hits_leader ? loaded.leader() : loaded.follower();
@@ -253,7 +280,7 @@ void play_degraded_path(Stage& stage) {
   loaded.require_recovery("the end of a detour");
 }
 
-// Whatever all machines have alike, and whatever follows from load or distance, changes no leader.
+// No leader changes because of load, distance, a proxy's own network, or a fault that all machines share.
 void play_healthy_leader(Stage& stage) {
   LoadedShard loaded(stage);
   Random& random = stage.random;
@@ -264,7 +291,7 @@ void play_healthy_leader(Stage& stage) {
     return !has_distant_node || &loaded.leader() == &first;
   });
   const std::uint64_t term = loaded.term();
-  const std::uint64_t kind = has_distant_node ? 0 : random.between(1, 5);
+  const std::uint64_t kind = has_distant_node ? 0 : random.between(1, 7);
   const std::uint64_t percent = random.between(10, 50);
   const std::uint64_t delay_us = random.between(5'000, 50'000);
   for (const auto& node : loaded.shard.nodes()) {
@@ -272,6 +299,9 @@ void play_healthy_leader(Stage& stage) {
     if (kind == 2) loaded.impair_network(*node, {.delay_us = delay_us});
     if (kind == 3) loaded.impair_network(*node, {.loss_percent = 2});
     if (kind == 4) node->cpu_percent = percent;
+    // Only the proxy's own network is bad.
+    if (kind == 6) loaded.proxy.sockets().faults[node.get()] = {.delay_us = delay_us};
+    if (kind == 7) loaded.proxy.sockets().faults[node.get()] = {.loss_percent = percent / 4};
   }
   if (kind == 4) {  // all machines have the same quota, and only the leader uses it up
     loaded.leader().uses_all_cpu = true;

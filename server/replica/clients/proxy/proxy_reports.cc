@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "resp/number.h"
+#include "server/proxy_protocol/requests.h"
+
 namespace redraft::replica {
 namespace {
 
@@ -38,6 +41,10 @@ void ProxyReports::update(const Session& session, std::optional<std::string_view
   Proxy& proxy = found->second;
   proxy.heard_us = now_.monotonic_us;
   if (report || proxy.report.empty()) proxy.report = printable_prefix(report.value_or("version=0.5.0"), kReportMax);
+  const std::size_t at = proxy.report.rfind(protocol::AskView::kComplaint);
+  const std::string figure =
+      at == std::string::npos ? "" : proxy.report.substr(at + protocol::AskView::kComplaint.size());
+  proxy.complaint_us = resp::parse_uint64(figure).value_or(0);
 }
 
 void ProxyReports::refused(const Session& session, std::string_view reason) {
@@ -48,6 +55,14 @@ void ProxyReports::refused(const Session& session, std::string_view reason) {
 
 bool ProxyReports::has_heard_any_since(std::uint64_t since_us) const {
   return std::ranges::any_of(proxies_, [since_us](const auto& proxy) { return proxy.second.heard_us > since_us; });
+}
+
+std::uint64_t ProxyReports::worst_complaint_us(std::uint64_t since_us) const {
+  std::uint64_t worst_us = 0;
+  for (const auto& [session, proxy] : proxies_) {
+    if (proxy.heard_us > since_us) worst_us = std::max(worst_us, proxy.complaint_us);
+  }
+  return worst_us;
 }
 
 std::vector<std::string> ProxyReports::lines() const {

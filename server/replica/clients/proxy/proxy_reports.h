@@ -26,6 +26,8 @@ class ProxyReports {
   void refused(const Session& session, std::string_view reason);
 
   [[nodiscard]] bool has_heard_any_since(std::uint64_t since_us) const;
+  // Returns the longest delay that a proxy has complained of since then, or 0.
+  [[nodiscard]] std::uint64_t worst_complaint_us(std::uint64_t since_us) const;
   // Returns "name=value,..." for each proxy.
   [[nodiscard]] std::vector<std::string> lines() const;
 
@@ -34,6 +36,7 @@ class ProxyReports {
     std::string origin;  // the fields that this node knows itself
     std::string report = {};
     std::uint64_t heard_us = 0;
+    std::uint64_t complaint_us = 0;
   };
   struct Refused {
     std::string_view reason;
