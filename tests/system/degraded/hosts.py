@@ -177,6 +177,9 @@ MACHINE_FAULTS = {
     "sends its packets 50 ms late": lambda hosts, node: hosts.impair(node, delay_ms=50),
     "loses 5 % of its packets": lambda hosts, node: hosts.impair(node, loss_percent=5),
     "has a blocked client port": lambda hosts, node: hosts.impair(node, loss_percent=100, port=hosts.port),
+    "answers 50 ms late on its client port": lambda hosts, node: hosts.impair(node, delay_ms=50, port=hosts.port),
+    "loses 5 % on its client port": lambda hosts, node: hosts.impair(node, loss_percent=5, port=hosts.port),
+    "loses large packets on its client port": lambda hosts, node: hosts.impair(node, size_max=1000, port=hosts.port),
 }
 PATH_FAULTS = {
     "is cut off from the proxy": lambda hosts, node: hosts.impair(node, [hosts.proxy], loss_percent=100),

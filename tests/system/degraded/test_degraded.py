@@ -9,7 +9,7 @@ import unittest
 import urllib.request
 
 from admin import admin_tool
-from cluster import SANITIZED, Cluster, StandaloneProxy, wait_for
+from cluster import SANITIZED, Cluster, RedisServer, StandaloneProxy, wait_for
 from degraded.hosts import MACHINE_FAULTS, PATH_FAULTS, Hosts, can_make_hosts, throttle
 from sessions.clients import SEED, Clients
 from sessions.failures import leader_of, raft_info
@@ -159,6 +159,31 @@ class ThreeNodes(OnHosts):
                 wait_for(lambda: f"has a degraded path to node {second.number}" in status_at(leader), "report")
             self.assertIs(leader_of(hosts.nodes), leader)
 
+    def test_a_proxy_with_a_bad_network_of_its_own_keeps_the_leader(self):
+        for fault in ({"delay_ms": 50}, {"loss_percent": 5}):
+            with self.subTest(**fault), contextlib.ExitStack() as stack:
+                hosts, group, leader, followers, clients = self.start(stack)
+                term = term_of(group)
+                with hosts.impair(hosts.proxy, hosts.nodes, **fault):
+                    observe(leader, 12)
+                self.assertEqual(term_of(group), term)
+
+    def test_a_replica_and_eviction_continue_on_a_detour(self):
+        with contextlib.ExitStack() as stack:
+            hosts = stack.enter_context(Hosts(options=("--maxmemory", "5mb", "--maxmemory-policy", "allkeys-lru")))
+            replica = stack.enter_context(RedisServer("--replicaof", "127.0.0.1", hosts.proxy.port))
+            client, copy = stack.enter_context(hosts.proxy.connect()), stack.enter_context(replica.connect())
+            wait_for(lambda: copy.info("replication")["master_link_status"] == "up", "replica")
+            with CUT(hosts, leader_of(hosts.nodes)):
+                for number in range(200):
+                    client.ask("SET", number, b"v" * 100_000)
+                client.ask("SET", "last", 1)
+                wait_for_detours(hosts.proxy, 1)
+                wait_for(lambda: copy.ask("GET", "last") == b"1", "write at the replica", 40)
+                keys = sorted(client.ask("KEYS", "*"))
+                self.assertLess(len(keys), 60)
+                self.assertEqual(sorted(copy.ask("KEYS", "*")), keys)
+
     def test_equally_distant_and_lossy_nodes_keep_their_leader(self):
         with contextlib.ExitStack() as stack:
             hosts, group, leader, followers, clients = self.start(stack)
@@ -217,6 +242,19 @@ class Throttled(unittest.TestCase):
             ask(leader, "DEBUG", "SLEEP", 0.4)
             ask(leader, "KEYS", "nothing*")
             ask(leader, "SAVE")
+        self.assertEqual(term_of(followers), term)
+
+    def test_a_blocked_event_loop_and_paused_clients_keep_the_leader(self):
+        cluster, leader, followers, clients = self.start()
+        term = term_of(followers)
+        with leader.connect() as first, leader.connect() as second:
+            for _ in range(25):
+                first.send("DEBUG", "SLEEP", 0.2)
+                second.send("DEBUG", "SLEEP", 0.2)
+            for _ in range(25):
+                first.read(), second.read()
+            first.ask("CLIENT", "PAUSE", 9000, "ALL")
+        observe(followers[0], 12)
         self.assertEqual(term_of(followers), term)
 
     def test_a_long_script_causes_no_detour(self):
