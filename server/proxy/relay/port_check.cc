@@ -9,7 +9,8 @@ constexpr std::uint64_t kSlowMin_ms = 1000;  // a pause of the proxy also ends a
 constexpr std::uint64_t kRaceFailsFrom_us =
     250'000;  // with such round trips, a race's connections may not open in time
 constexpr std::uint64_t kFindingLasts_ms = 3000;
-constexpr std::uint32_t kTimeoutsMin = 3;  // the third one is on a relayed route
+constexpr std::uint32_t kTimeoutsMin = 3;    // the third one is on a relayed route
+constexpr std::uint64_t kPauseMin_ms = 500;  // a proxy that stops for so long may cause a timeout itself
 
 }  // namespace
 
@@ -19,7 +20,8 @@ void PortCheck::tick(const Link& link, const NodeQuery* direct, bool is_slow) {
   if (!is_slow || !link.route().empty()) slow_since_ms_ = now_ms;
   if (slow_since_ms_ == now_ms && now_ms >= held_until_ms_) delay_us_ = 0;
 
-  if (direct == nullptr || !direct->view() || now_ms > timeout_ms_ + kFindingLasts_ms) series_ = 0;
+  const bool was_paused = now_ms > std::exchange(ticked_ms_, now_ms) + kPauseMin_ms;
+  if (was_paused || direct == nullptr || !direct->view() || now_ms > timeout_ms_ + kFindingLasts_ms) series_ = 0;
   if (std::exchange(link_timeouts_, link.timeouts()) >= link.timeouts()) return;
   timeout_ms_ = now_ms;
   if (series_++ == 0) series_began_ms_ = now_ms;

@@ -30,7 +30,8 @@ class PortCheck {
   std::uint64_t held_until_ms_ = 0;  // the delay stands until then, and for as long as the questions stay slow
   std::uint64_t slow_since_ms_ = host_.now_ms();
 
-  std::uint64_t link_timeouts_ = 0;  // at the last tick
+  std::uint64_t ticked_ms_ = 0;
+  std::uint64_t link_timeouts_ = 0;  // at that time
   std::uint32_t series_ = 0;         // the timeouts in short succession, while the leader has answered questions
   std::uint64_t series_began_ms_ = 0;
   std::uint64_t timeout_ms_ = 0;  // when the last one was

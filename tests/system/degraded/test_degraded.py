@@ -159,12 +159,14 @@ class ThreeNodes(OnHosts):
                 wait_for(lambda: f"has a degraded path to node {second.number}" in status_at(leader), "report")
             self.assertIs(leader_of(hosts.nodes), leader)
 
-    def test_a_proxy_with_a_bad_network_of_its_own_keeps_the_leader(self):
-        for fault in ({"delay_ms": 50}, {"loss_percent": 5}):
-            with self.subTest(**fault), contextlib.ExitStack() as stack:
+    def test_a_proxy_with_a_fault_of_its_own_keeps_the_leader(self):
+        for name, fault in {"delay": lambda hosts: hosts.impair(hosts.proxy, hosts.nodes, delay_ms=50),
+                            "loss": lambda hosts: hosts.impair(hosts.proxy, hosts.nodes, loss_percent=5),
+                            "pauses": lambda hosts: throttle(hosts.proxy, 100, 1400)}.items():
+            with self.subTest(name), contextlib.ExitStack() as stack:
                 hosts, group, leader, followers, clients = self.start(stack)
                 term = term_of(group)
-                with hosts.impair(hosts.proxy, hosts.nodes, **fault):
+                with fault(hosts):
                     observe(leader, 12)
                 self.assertEqual(term_of(group), term)
 
