@@ -8,10 +8,11 @@ namespace redraft::proxy {
 namespace {
 
 // These are added in each tick, and a quiet tick takes 1 away. So a race begins after half a second of late replies,
-// and also if a lossy path makes them late in one tick of eight.
-constexpr std::uint32_t kSuspicionOfStall = 8;
-constexpr std::uint32_t kSuspicionOfSlowQuestion = 3;
-constexpr std::uint32_t kSuspicionMax = 40;
+// and also after three separate stalls within two seconds, as on a lossy path.
+constexpr std::uint32_t kSuspicionOfNewStall = 33;
+constexpr std::uint32_t kSuspicionOfStall = 12;
+constexpr std::uint32_t kSuspicionOfSlowQuestion = 6;
+constexpr std::uint32_t kSuspicionMax = 80;
 constexpr std::uint64_t kRacePause_ms = 2000;
 constexpr std::uint64_t kDetourMin_ms = 4000;
 constexpr std::uint32_t kDetourDoublingsMax = 7;
@@ -28,6 +29,7 @@ const NodeQuery* find_query(const Detour::Queries& queries, const std::string& a
 }  // namespace
 
 void Detour::tick(Link& link, const Queries& queries, bool is_stalled) {
+  const bool was_stalled = std::exchange(is_stalled_, is_stalled);
   link.set_routes(list_routes(queries));
   const bool is_slow = seems_slow(queries, link.route_after(link.route()));
   port_.tick(link, find_query(queries, leader_), is_slow);
@@ -49,7 +51,8 @@ void Detour::tick(Link& link, const Queries& queries, bool is_stalled) {
     return race_.reset();
   }
   if (is_stalled || is_slow) {
-    suspicion_ = std::min(suspicion_ + (is_stalled ? kSuspicionOfStall : kSuspicionOfSlowQuestion), kSuspicionMax);
+    const std::uint32_t of_stall = was_stalled ? kSuspicionOfStall : kSuspicionOfNewStall;
+    suspicion_ = std::min(suspicion_ + (is_stalled ? of_stall : kSuspicionOfSlowQuestion), kSuspicionMax);
   } else if (suspicion_ > 0) {
     --suspicion_;
   }
@@ -119,15 +122,17 @@ void Detour::start_race(const Link& link) {
   if (challenger_ != link.route()) race_.emplace(upstream_.links, leader_, link.route(), challenger_);
 }
 
+// A lossy path can also lose the packets that open the race's connection. That race is repeated at once.
 void Detour::finish_race(const RouteRace& race, const Queries& queries) {
   const std::uint64_t now_ms = upstream_.host.now_ms();
-  suspicion_ = 0;
+  const bool is_repeated = race.current().empty() && race.has_current_timed_out();
+  if (!is_repeated) suspicion_ = 0;
   const bool is_better = race.is_challenger_better();
   if (race.challenger().empty() ? now_ms >= return_ms_ && (is_better || race.is_challenger_as_good()) : is_better) {
     chosen_ = {race.challenger(), race.measurement()};
     return;
   }
-  next_race_ms_ = now_ms + kRacePause_ms;
+  if (!is_repeated) next_race_ms_ = now_ms + kRacePause_ms;
   const NodeQuery* const relay = find_query(queries, race.relay());
   if (relay == nullptr || !relay->view() || !relay->view()->leader) return;
   if (relay->view()->leader->address == leader_) port_.judge(race, find_query(queries, leader_), *relay->view());

@@ -50,6 +50,7 @@ class Detour {
   Upstream& upstream_;
   const std::string leader_;
   std::uint32_t suspicion_ = 0;  // grows while the direct route seems slow
+  bool is_stalled_ = false;      // at the last tick
   std::optional<RouteRace> race_;
   std::uint64_t next_race_ms_ = 0;
   std::string challenger_;  // of the last race

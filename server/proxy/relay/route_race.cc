@@ -9,6 +9,7 @@ namespace {
 constexpr std::uint32_t kPingsPerTick = 5;
 constexpr std::uint64_t kRaceMin_ms = 3000;
 constexpr std::uint64_t kRaceMax_ms = 10'000;
+constexpr std::uint64_t kOpeningTimeout_ms = 1000;  // a connection that fails sooner was refused
 constexpr std::uint32_t kLossesMin = 4;
 constexpr std::uint32_t kPingsMin = 10;
 constexpr std::uint64_t kPingStuck_us = 300'000;
@@ -122,6 +123,10 @@ bool RouteRace::has_ended() const {
   const bool is_undecided =
       current_.lost_us > challenger_.lost_us || current_.stalls > 0 || (pings_ == 0 && challenger_.socket != nullptr);
   return host_.now_ms() >= began_ms_ + (is_undecided ? kRaceMax_ms : kRaceMin_ms);
+}
+
+bool RouteRace::has_current_timed_out() const {
+  return current_.has_failed && current_.socket == nullptr && host_.now_ms() >= began_ms_ + kOpeningTimeout_ms;
 }
 
 std::optional<std::uint64_t> RouteRace::shortest_us() const {

@@ -29,6 +29,8 @@ class RouteRace {
   [[nodiscard]] const std::string& challenger() const { return challenger_.route; }
   [[nodiscard]] const std::string& relay() const { return current().empty() ? challenger() : current(); }
   [[nodiscard]] bool has_ended() const;
+  // Returns true if the connection on the current route has not opened in time.
+  [[nodiscard]] bool has_current_timed_out() const;
   [[nodiscard]] bool is_challenger_better() const;
   [[nodiscard]] bool is_challenger_as_good() const;
   // Returns true if both routes lose packets, although the path to the relaying node does not.
