@@ -76,7 +76,8 @@ class LogAndMetrics(unittest.TestCase):
                     self.assertIn(f"Closing client addr={address} ({reason}): ", proxy.log.read_text())
 
     def test_the_error_for_a_cut_path_names_it(self):
-        cluster = Proxied(short_timeout=True)
+        # With the health checks, this leader would hand over before the error is due.
+        cluster = Proxied(options=("--leader-health-checks", "no"), short_timeout=True)
         relay = self.enterContext(LinkRelay(cluster.nodes[0]))
         self.enterContext(cluster)
         if cluster.wait_leader() is not cluster.nodes[0]:
