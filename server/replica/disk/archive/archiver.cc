@@ -57,6 +57,8 @@ void Archiver::force_pass(std::uint64_t now_us) {
 bool Archiver::pass_is_due(const Snapshots& snapshots) const {
   if (!state_ || view_.starting || !view_.error.empty()) return true;
   if (now_us_ >= std::min(next_interval_us_, next_survey_us_)) return true;
+  // The log may be old, as after a restore, and the archive would seem to lag for a whole interval.
+  if (!state_->is_current && confirmed_since_open()) return true;
   const bool segment_is_full = !offer_.pieces.empty() && state_->cursor.position.segment < offer_.pieces.back().segment;
   const bool new_snapshot = !snapshots.empty() && !state_->copied.contains(snapshots.front().path) &&
                             !corrupt_.contains(snapshots.front().path);
@@ -86,6 +88,7 @@ Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapsho
   if (Status done = folder_.commit(idle_until_ms, folder_.retention_horizon(options_.keep_ms)); !done) {
     return done.error();
   }
+  state_->is_current = state_->is_current || confirmed;
   restorable_ = first_unarchived();
   return problem;
 }

@@ -57,6 +57,7 @@ class Archiver {
     Cursor cursor;
     std::set<std::string> copied;  // paths of the node's snapshots that are already archived
     bool diverged = false;         // the node's history does not continue this timeline
+    bool is_current = false;       // a pass has recorded that the archive was complete at some time since `opened_us`
   };
   // Why the node's newest state cannot be restored.
   struct Problem {
