@@ -173,7 +173,13 @@ Result<std::vector<NodeGroup>> NamedNodes::groups(const Sizes& sizes, Console& c
     Result<NodeGroup> group = group_of(nodes, size, console);
     if (!group) return group.error();
     const std::vector<replica::MemberAddress> members = group->members();
-    if (members.size() < size) {
+    const WaitingNode& founder = group->founder();
+    const bool is_whole_cluster = has_initial_cluster(founder) ? members.size() >= founder.initial_members().size()
+                                                               : members.size() == 1 && !founder.is_joining();
+    if (members.size() < size && is_whole_cluster && voters_ == 0) {
+      console.note(fmt::format("Warning: the group {} has only {} of the {} voters that the source had", group->name(),
+                               members.size(), size));
+    } else if (members.size() < size) {
       return refusal(fmt::format(
           "Nothing was changed. The group {0} would have only {1} of the {2} voters {3}. Name all of its nodes in "
           "--nodes, or accept the smaller group with --voters {1}",
