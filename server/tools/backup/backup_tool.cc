@@ -1,5 +1,6 @@
 #include "server/tools/backup/backup_tool.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <unistd.h>
 #include <algorithm>
@@ -73,27 +74,74 @@ Result<snapshot::FileKey> receive_snapshot(client::Client& client, std::uint64_t
   return check.key();
 }
 
+// Gives the old backup a second name, which the new one does not replace. Hard links need no space.
+Status keep_old_backup(FileSystem& files, const std::string& path, const std::string& kept) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const fs::path old = fs::canonical(path, error);
+  const std::string unfinished = kept + ".tmp";
+  std::vector<std::pair<fs::path, fs::path>> copies{{old, unfinished}};
+  if (!error) fs::remove_all(unfinished, error);
+  if (!error && fs::is_directory(old, error) && fs::create_directory(unfinished, error)) {
+    copies.clear();
+    for (const fs::directory_entry& entry : fs::directory_iterator(old, error)) {
+      const std::string name = entry.path().filename();
+      if (shard_in_file_name(name) || entry.path() == BackupManifest::path(old)) {
+        copies.emplace_back(entry.path(), fs::path(unfinished) / name);
+      }
+    }
+  }
+  for (const auto& [from, to] : copies) {
+    if (error) break;
+    fs::create_hard_link(from, to, error);
+    if (error) fs::copy_file(from, to, error);
+  }
+  if (error) {
+    return Error{ErrorCode::kIo,
+                 fmt::format("cannot keep the backup of another cluster as {}: {}. Choose another name, "
+                             "or add --replace",
+                             kept, error.message())};
+  }
+  const UniqueFd volume(open(unfinished.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!volume.valid() || syncfs(volume.get()) != 0) return Error{ErrorCode::kIo, "cannot sync " + unfinished};
+  Status done = files.rename(unfinished, kept);
+  return done ? files.sync_directory(fs::absolute(kept, error).parent_path()) : done;
+}
+
 // The new files tell the cluster, because the user of a backup need not have the right to run INFO.
-Status check_may_replace(const BackupOptions& options, const std::vector<std::string>& new_files) {
+Status protect_other_backup(const BackupOptions& options, const std::vector<std::string>& new_files) {
   const std::unique_ptr<FileSystem> files = posix_file_system();
   const auto old_groups = options.replace ? std::vector<BackedUpGroup>() : groups_in_backup(*files, options.path);
   if (old_groups.empty()) return Done{};
+  bool has_keys = false;
   for (const std::string& file : new_files) {
     for (const BackedUpGroup& group : groups_in_backup(*files, file)) {
       const auto is_continued = [&group](const BackedUpGroup& old) { return group.continues(old); };
       if (std::ranges::any_of(old_groups, is_continued)) return Done{};
+      has_keys = has_keys || group.has_keys;
     }
   }
   const BackedUpGroup& old = old_groups.front();
-  return Error{
-      ErrorCode::kInvalid,
-      fmt::format("{} has the backup of another cluster ({}, {}), and was not changed. If this cluster has lost "
-                  "its data, restore that backup. Otherwise choose another name, or add --replace",
-                  options.path, old.cluster != 0 ? hex_number(old.cluster) : old.group, format_utc(old.time_ms))};
+  const std::string id = old.cluster != 0 ? hex_number(old.cluster) : old.group;
+  if (!has_keys) {
+    return Error{
+        ErrorCode::kInvalid,
+        fmt::format("{} has the backup of another cluster ({}, {}), and was not changed, because this cluster "
+                    "is empty. If it has lost its data, restore that backup. Otherwise choose another name, or "
+                    "add --replace",
+                    options.path, id, format_utc(old.time_ms))};
+  }
+  const std::string stem =
+      fmt::format("{}.cluster-{}", options.path.substr(0, options.path.find_last_not_of('/') + 1), id.substr(0, 8));
+  std::string kept = stem;
+  for (int number = 2; files->exists(kept); ++number) kept = fmt::format("{}-{}", stem, number);
+  const Status done = keep_old_backup(*files, options.path, kept);
+  if (done) fmt::print(stderr, "Warning: {} had the backup of another cluster, which is now {}\n", options.path, kept);
+  return done;
 }
 
 Status finish_backup_file(OutputFile& output, const BackupOptions& options) {
-  const Status allowed = output.temporary().empty() ? Done{} : check_may_replace(options, {output.temporary()});
+  const Status allowed = output.temporary().empty() ? Done{} : protect_other_backup(options, {output.temporary()});
   return allowed ? output.finish() : allowed;
 }
 
@@ -132,7 +180,7 @@ Result<BackupSummary> write_shards(BackupDirectory& directory, const client::Log
     bytes += shard.bytes;
     new_files.push_back(directory.new_shard_path(shard.number));
   }
-  Status done = check_may_replace(options, new_files);
+  Status done = protect_other_backup(options, new_files);
   if (done) done = directory.commit(*manifest);
   if (!done) return done.error();
   return BackupSummary{0, bytes, std::move(manifest->shards)};

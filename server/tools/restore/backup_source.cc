@@ -231,8 +231,8 @@ std::vector<BackedUpGroup> groups_in_backup(FileSystem& files, const std::string
     const Result<LoneShard> shard = reader ? describe_snapshot(**reader) : reader.error();
     // The stale snapshot of a node that has applied nothing belongs to no group.
     if (!shard || members_in(**reader).cluster_id().empty()) return;
-    groups.push_back(
-        {members_in(**reader).cluster_id(), replica::cluster_record(shard->state).id, shard->point.clock_ms});
+    groups.push_back({members_in(**reader).cluster_id(), replica::cluster_record(shard->state).id,
+                      shard->point.clock_ms, may_have_keys(**reader)});
   };
   const bool is_directory = is_backup_of_shards(files, path);
   const auto file = is_directory ? std::unique_ptr<BackupFile>() : BackupFile::read(files, path, {});

@@ -18,6 +18,7 @@ struct BackedUpGroup {
   std::string group;          // in hex
   std::uint64_t cluster = 0;  // 0 without shards
   std::uint64_t time_ms = 0;
+  bool has_keys = false;
 
   // Returns true if both are of one cluster, or if this group was recovered from the other, or was restored from its
   // state at `earlier` or later.

@@ -34,6 +34,25 @@ Result<std::unique_ptr<store::Store>> read_snapshot_head(snapshot::SnapshotReade
   return restorer.finish();
 }
 
+bool may_have_keys(snapshot::SnapshotReader& reader) {
+  constexpr std::size_t kKeylessMax = std::size_t{16} << 20;
+  store::Restorer restorer;
+  reader.rewind();
+  for (std::size_t bytes = 0;;) {
+    const Result<std::optional<snapshot::Chunk>> chunk = reader.next_chunk();
+    if (!chunk || !*chunk) break;
+    if ((*chunk)->kind != replica::kStoreChunk) continue;
+    bytes += (*chunk)->bytes.size();
+    if (bytes > kKeylessMax || !restorer.add((*chunk)->bytes)) break;
+  }
+  reader.rewind();
+  const Result<std::unique_ptr<store::Store>> whole = restorer.finish();
+  for (std::uint32_t db = 0; whole && db < (*whole)->database_count(); ++db) {
+    if ((*whole)->counts(db).keys != 0) return true;
+  }
+  return !whole;
+}
+
 std::size_t count_voters(const raft::Configuration& members) {
   return static_cast<std::size_t>(std::ranges::count_if(members.members(), &raft::Member::voter));
 }

@@ -129,13 +129,22 @@ class OneBackupFile(Generations):
         self.admin("-p", (node or self.node).port, "backup", path, *words)
 
     def assert_kept(self, path, node):
-        def contents():
-            return {file: file.read_bytes() for file in path.parent.glob(f"{path.name}*/*" if path.is_dir() else
-                                                                         f"{path.name}*")}
-        before = contents()
-        self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1), "another cluster.*--replace")
-        self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", path).returncode, 1)
-        self.assertEqual(contents(), before)
+        """An empty cluster is refused. Another one's backup leaves the old one beside it."""
+        def contents(folder):
+            return {file.relative_to(folder): file.read_bytes()
+                    for file in (folder.iterdir() if folder.is_dir() else [folder])}
+        before, names = contents(path), set(path.parent.iterdir())
+        if not any(ask(leader, "DBSIZE") for leader in (self.cluster.leaders() if node is self.node else [node])):
+            self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1), "another cluster.*--replace")
+            self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", path).returncode, 1)
+            self.assertEqual((contents(path), set(path.parent.iterdir())), (before, names))
+            return
+        output = self.admin("-p", node.port, "backup", path)
+        kept, = set(path.parent.iterdir()) - names
+        self.assertIn(str(kept), output)
+        self.assertEqual(contents(kept), before)
+        self.assertNotEqual(contents(path), before)
+        self.admin("verify", kept)
 
     def test_no_form_of_backup_is_replaced_by_another_cluster(self):
         single, stream, directory = self.new_path(".one"), self.new_path(".stream"), self.new_path("-shards")
@@ -187,6 +196,20 @@ class OneBackupFile(Generations):
             self.back_up(path)
         self.recover()
         self.back_up(source)
+
+    def test_a_cluster_with_keys_keeps_each_form_of_backup_beside_its_own(self):
+        single, stream, directory = self.new_path(".one"), self.new_path(".stream"), self.new_path("-shards")
+        with Archiving(0) as other:
+            node, = other.start_group()
+            self.back_up(single, node=node)
+            other.add_shard()
+            for path in (stream, directory):
+                self.back_up(path, node=node)
+        self.write("value")
+        self.assert_kept(single, self.node)
+        self.cluster.add_shard()
+        for path in (stream, directory):
+            self.assert_kept(path, self.node)
 
     def test_restored_shards_replace_their_source(self):
         self.cluster.add_shard()
