@@ -77,13 +77,16 @@ std::string Store::digest(Breather& breather, bool with_replies) const {
 }
 
 // A restore or a recovery records the groups that it replaces, and empties the records of node settings. DEBUG DIGEST
-// leaves that origin out, so that a copy has the digest of its source. The audit must count it, as all releases do.
+// leaves that origin out, so that a copy has the digest of its source. So it does with the two records that differ
+// between clusters of equal content. The audit must count all, as all releases do.
 std::string Store::describe_rest(bool with_replies, bool with_origin) const {
   std::string rest;
   waiters_.encode(rest, false);
   scripts_.encode(rest);
   for (const auto& [name, value] : settings_) {
-    const bool is_origin = name.ends_with("replaced-groups") || (name.starts_with("all-nodes:") && value.empty());
+    const bool is_origin = name.ends_with("replaced-groups") || name == "restored-settings" ||
+                           name == "all-nodes:ticket-key" || name == "all-nodes:change-times" ||
+                           (name.starts_with("all-nodes:") && value.empty());
     if (name == kMemoryBudget || (is_origin && !with_origin)) continue;
     put_bytes(rest, name);
     put_bytes(rest, value);

@@ -9,9 +9,12 @@
 namespace redraft::replica {
 
 void SharedSettings::adopt(const StateMachine& state) {
+  const bool is_just_restored = state.store()->setting(kRestoredSettings) == "yes";
   for (const Directive& directive : all_directives()) {
     if (!can_be_shared(directive)) continue;
-    const std::string record = state.store()->setting(shared_setting_name(directive)).value_or("");
+    std::string record = state.store()->setting(shared_setting_name(directive)).value_or("");
+    const bool is_restored = is_just_restored || shared_setting_time_us(record) == kRestoredTime_us;
+    if (is_restored && settings_.configured(directive.name) != nullptr) record.clear();
     if (std::exchange(adopted_[directive.name], record) == record) continue;
     const std::string before = *settings_.find(directive.name);
     use(directive, record, state.replaying());

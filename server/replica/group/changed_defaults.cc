@@ -4,6 +4,7 @@
 #include <array>
 
 #include "server/commands/feature_level.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -40,6 +41,17 @@ std::vector<std::string> updated_defaults(const store::Store& store, std::uint8_
     if (store.setting(one.name) != one.before) continue;
     words.emplace_back(one.name);
     words.emplace_back(one.now);
+  }
+  return words;
+}
+
+std::vector<std::string> restored_settings(const store::Store& store) {
+  std::vector<std::string> words{"0", std::string(kRestoredSettings), ""};
+  for (const Directive& directive : all_directives()) {
+    const std::string name = shared_setting_name(directive);
+    const std::string record = store.setting(name).value_or("");
+    if (record.empty() || !outlasts_restore(directive)) continue;
+    words.insert(words.end(), {name, shared_setting_record(shared_setting_value(record), kRestoredTime_us)});
   }
   return words;
 }

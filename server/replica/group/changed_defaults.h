@@ -22,4 +22,7 @@ inline constexpr std::string_view kDefaultsLevel = "defaults-level";
 [[nodiscard]] std::vector<std::string> updated_defaults(
     const store::Store& store, std::uint8_t level, const std::function<bool(std::string_view)>& is_configured = {});
 
+// Returns the arguments of the kSetSetting entry that marks the node settings which a restore has kept.
+[[nodiscard]] std::vector<std::string> restored_settings(const store::Store& store);
+
 }  // namespace redraft::replica

@@ -12,6 +12,7 @@
 #include "server/replica/group/changed_defaults.h"
 #include "server/replica/group/distance.h"
 #include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/shards/map_changes.h"
@@ -377,6 +378,9 @@ void Group::update_defaults() {
   const std::vector<std::string> words = updated_defaults(
       *state_.store(), feature_level(), [this](std::string_view name) { return settings_.given(name); });
   if (!words.empty()) log(commands::CommandId::kSetSetting, words);
+  if (state_.store()->setting(kRestoredSettings) == "yes") {
+    log(commands::CommandId::kSetSetting, restored_settings(*state_.store()));
+  }
   // A level takes effect with its first entry, which an idle cluster would not log when feature-level-max is lifted.
   if (state_.applied_level() < feature_level() && pipeline_.empty() && settings_.given("feature-level-max")) {
     pipeline_.want_entry(kNoSession);

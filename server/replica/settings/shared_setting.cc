@@ -15,6 +15,12 @@ constexpr auto kUnsharedDirectives = std::to_array<std::string_view>(
     {"availability-zone", "bind", "cluster-announce-", "cluster-follower-slots", "feature-level-max", "leader-priority",
      "machine-name", "maxclients", "port", "protected-mode", "rdma-", "read-mode", "replica-announce-", "tls-"});
 
+constexpr auto kNoticedByApplications = std::to_array<std::string_view>(
+    {"busy-reply-threshold", "client-output-buffer-limit", "client-query-buffer-limit",
+     "cluster-preferred-endpoint-type", "cluster-require-full-coverage", "notify-keyspace-events",
+     "proxy-indoubt-timeout", "proxy-pipeline-order", "proxy-publish", "pubsub-backlog-size", "redis-version",
+     "tcp-keepalive", "timeout", "tracking-table-max-keys"});
+
 }  // namespace
 
 bool can_be_shared(const Directive& directive) {
@@ -22,6 +28,10 @@ bool can_be_shared(const Directive& directive) {
       Directive::kCluster | Directive::kImmutable | Directive::kSensitive | Directive::kProtected;
   const auto begins_name = [&directive](std::string_view start) { return directive.name.starts_with(start); };
   return (directive.flags & kUnsharedFlags) == 0 && std::ranges::none_of(kUnsharedDirectives, begins_name);
+}
+
+bool outlasts_restore(const Directive& directive) {
+  return can_be_shared(directive) && std::ranges::count(kNoticedByApplications, directive.name) != 0;
 }
 
 std::string shared_setting_name(const Directive& directive) {

@@ -28,6 +28,16 @@ namespace redraft::replica {
 // Returns true if acknowledged writes are less durable with `value` than with `configured`.
 [[nodiscard]] bool weakens_durability(const Directive& directive, std::string_view value, std::string_view configured);
 
+// A restore keeps the stored values that applications notice, but a node's own configuration overrules them. It sets
+// the record kRestoredSettings. The first leader empties that, and gives the kept records the time kRestoredTime_us.
+[[nodiscard]] bool outlasts_restore(const Directive& directive);
+inline constexpr std::string_view kRestoredSettings = "restored-settings";
+inline constexpr std::uint64_t kRestoredTime_us = 1;
+
+// These records are copied to all shards in the same way. See group/ticket_key.h and state/change_times.h.
+inline constexpr std::string_view kTicketKey = "all-nodes:ticket-key";
+inline constexpr std::string_view kChangeTimes = "all-nodes:change-times";
+
 // `CONFIG SET from-config NAME` takes a directive's value from the configuration again, and removes its stored value.
 // As a form of CONFIG SET it needs the same permission, and works at feature level 4.
 inline constexpr std::string_view kFromConfig = "from-config";

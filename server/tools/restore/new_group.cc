@@ -90,8 +90,8 @@ Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, st
   return Done{};
 }
 
-// Removes the old cluster's node settings, and names the group that the new one replaces. What release 0.4.0 has stored
-// comes back whole, with its node settings.
+// Removes most of the old cluster's node settings, and names the group that the new one replaces. What release 0.4.0
+// has stored comes back whole, with its node settings.
 Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   std::vector<std::string> words{"0"};
   if (!group.former_group().empty()) {
@@ -100,8 +100,10 @@ Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   const std::uint8_t level = group.feature_level();
   for (const replica::Directive& directive : replica::all_directives()) {
     if (!has(Feature::kRestoreDropsSettings, level) || !replica::can_be_shared(directive)) continue;
-    words.insert(words.end(), {replica::shared_setting_name(directive), ""});
+    if (!replica::outlasts_restore(directive)) words.insert(words.end(), {replica::shared_setting_name(directive), ""});
   }
+  if (has(Feature::kRestoreDropsSettings, level))
+    words.insert(words.end(), {std::string(replica::kRestoredSettings), "yes"});
   if (words.size() == 1 || level == 0) return Done{};
   return EpilogueWriter(group, {.feature_level = level, .clock_ms = clock_ms})
       .add(commands::CommandId::kSetSetting, std::vector<std::string_view>(words.begin(), words.end()));
