@@ -25,8 +25,8 @@ ProxyClient& Proxy::add(std::unique_ptr<multiplex::Socket> socket, ClientOrigin 
   return *clients_.emplace(last_number_, std::move(client)).first->second;
 }
 
-void Proxy::dismiss_clients(std::uint64_t grace_ms, bool spares_main_port) {
-  upstream_.dismissal = {upstream_.host.now_ms() + grace_ms, spares_main_port};
+void Proxy::dismiss_clients(std::uint64_t grace_ms, bool is_drain) {
+  upstream_.dismissal = {upstream_.host.now_ms() + grace_ms, is_drain, is_drain ? last_number_ : ~std::uint64_t{0}};
   advance_clients();
 }
 

@@ -49,7 +49,8 @@ class Proxy {
   // Sets what a standalone proxy tells the nodes of its process, as "name=value,...".
   void describe_process(std::string fields) { process_ = std::move(fields); }
   // Closes each client once the requests that have run are answered. After `grace_ms` no new request is sent.
-  void dismiss_clients(std::uint64_t grace_ms, bool spares_main_port);
+  // A drain spares the clients of the main port, and those that connect later.
+  void dismiss_clients(std::uint64_t grace_ms, bool is_drain);
   // Keeps the clients whose requests are still being sent.
   void cancel_dismissal() { upstream_.dismissal.reset(); }
   [[nodiscard]] bool clients_are_leaving() const;

@@ -123,7 +123,9 @@ void ProxyClient::follow_leaders(std::uint64_t now_ms) {
 }
 
 bool ProxyClient::is_dismissed() const {
-  return side().stopped() || (upstream_.dismissal && !(upstream_.dismissal->spares_main_port && origin_.at_main_port));
+  const std::optional<Upstream::Dismissal>& dismissal = upstream_.dismissal;
+  return side().stopped() ||
+         (dismissal && number() <= dismissal->last_client && !(dismissal->spares_main_port && origin_.at_main_port));
 }
 
 // Some libraries resend a whole pipeline if a part of it is not answered, so a client gets time to become idle.

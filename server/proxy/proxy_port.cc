@@ -232,15 +232,20 @@ void ProxyPort::Thread::set_mode(replica::ProxyMode mode, std::uint64_t grace_ms
 void ProxyPort::Thread::change_mode() {
   std::unique_lock lock(mutex_);
   const std::optional<ModeChange> change = std::exchange(mode_change_, std::nullopt);
+  const bool was_stopping = mode_ == replica::ProxyMode::kStopping;
   if (!change || std::exchange(mode_, change->mode) == change->mode) return;
   clients_are_leaving_ = mode_ == replica::ProxyMode::kStopping;
   lock.unlock();
+  if (mode_ == replica::ProxyMode::kServing) {
+    proxy_.cancel_dismissal();
+  } else {
+    proxy_.dismiss_clients(change->grace_ms, /*is_drain=*/mode_ == replica::ProxyMode::kDrained);
+  }
+  // A drained node keeps listening, because an application may know no other proxy port.
+  if (mode_ != replica::ProxyMode::kStopping && !was_stopping) return;
   listeners_.clear();
   listen_error_.clear();
-  if (mode_ != replica::ProxyMode::kServing) {
-    return proxy_.dismiss_clients(change->grace_ms, /*spares_main_port=*/mode_ == replica::ProxyMode::kDrained);
-  }
-  proxy_.cancel_dismissal();
+  if (mode_ == replica::ProxyMode::kStopping) return;
   if (const Status listening = listen(); !listening.ok()) {
     host_.log(LogLevel::kWarning, listening.error().message);
     listen_error_ = "could not be opened again";

@@ -55,6 +55,7 @@ struct Upstream {
   struct Dismissal {
     std::uint64_t cutoff_ms = 0;  // from then on, no new request is sent even for a client that is never idle
     bool spares_main_port = false;
+    std::uint64_t last_client = 0;  // clients with a higher number have connected later, and are served
   };
   std::optional<Dismissal> dismissal = {};
 

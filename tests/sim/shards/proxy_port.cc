@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/replica/state/password_hash.h"
+#include "server/replica/settings/secrets.h"
 #include "tests/sim/client.h"
 
 namespace redraft::sim::shards {
@@ -112,7 +112,7 @@ bool ProxyPort::follow_process() {
   proxy_.reset();
   listens_ = true;
   const std::string secret = node_ == nullptr ? std::string(kProxySecret) : node_->settings().values().cluster_secret;
-  const auto sign = [secret](std::string_view text) { return replica::local::proxy_signature(secret, text); };
+  const auto sign = [secret](std::string_view text) { return replica::proxy_signature(secret, text); };
   if (life != 0) proxy_.emplace(static_cast<Host&>(*this), sign, random_.letters(16), seeds_);
   return life != 0;
 }

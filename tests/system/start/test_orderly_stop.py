@@ -147,15 +147,17 @@ class OrderlyStop(unittest.TestCase):
         cluster, proxy = self.start(Proxied())
         self.check_stop(proxy.connect, lambda: self.assertEqual(proxy.stop(), 0), cluster.connect)
 
-    def test_a_drained_node_closes_its_proxy_port_until_that_is_undone(self):
+    def test_a_drained_node_dismisses_its_clients_and_serves_those_that_return(self):
         cluster, proxy = self.start(Proxied())
         node = cluster.followers()[0]
         self.check_stop(lambda: Connection(node.proxy_port), lambda: ask(node, "CLUSTER", "DRAIN", node_id(node)),
                         proxy.connect)
-        self.assertRaises(ConnectionRefusedError, Connection, node.proxy_port)
-        ask(node, "CLUSTER", "DRAIN", node_id(node), "ABORT")
-        with wait_for(lambda: Connection(node.proxy_port), "open proxy port") as connection:
-            self.assertEqual(connection.ask("INCR", "n"), 1)
+        with Connection(node.proxy_port) as returned:
+            self.assertEqual([returned.ask("INCR", "n") for _ in range(2)], [1, 2])
+            ask(node, "CLUSTER", "DRAIN", node_id(node), "ABORT")
+            self.assertEqual(returned.ask("INCR", "n"), 3)
+            ask(node, "CLUSTER", "DRAIN", node_id(node))
+            self.assertRaises(Closed, returned.read)
 
     def test_shutdown_abort_opens_the_proxy_port_again(self):
         cluster = self.enterContext(Proxied(options=["--election-timeout", "20000", "--shutdown-timeout", "60"]))
