@@ -144,6 +144,9 @@ enum class Feature : std::uint8_t {
 
   kPathProbes = 6,    // Nodes probe the paths between them, and report their health in their status.
   kRelayedLinks = 6,  // A node relays the link of a standalone proxy to a leader.
+
+  kChangeTimes = 6,  // A change of a setting or a user records its time (state/change_times.h).
+  kTicketKey = 6,    // Tickets are signed with a stored key, and a login has one too (group/ticket_key.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

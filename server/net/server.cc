@@ -23,6 +23,7 @@
 #include "server/net/say.h"
 #include "server/net/tls/directives.h"
 #include "server/replica/restart_status.h"
+#include "server/replica/state/own_users.h"
 #include "server/store/store.h"
 
 namespace redraft::net {
@@ -512,6 +513,15 @@ Status Server::write_config_file(const std::string& path, const std::string& tex
 
 std::optional<std::string> Server::read_config_file(const std::string& path) {
   return net::read_config_file(files_, path);
+}
+
+const replica::Settings* Server::edited_configuration() {
+  if (std::optional<Result<replica::Settings>> edited = config_files_.read_if_changed()) {
+    edited_settings_.reset();
+    // The next start reports a mistake in the files.
+    if (*edited && replica::read_own_users((*edited)->values())) edited_settings_ = std::move(*edited).value();
+  }
+  return edited_settings_ ? &*edited_settings_ : nullptr;
 }
 
 // The other directives are looked at when they are needed.

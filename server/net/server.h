@@ -37,6 +37,7 @@
 #include "server/replica/disk/snapshot_files.h"
 #include "server/replica/disk/storage.h"
 #include "server/replica/replica.h"
+#include "server/replica/settings/config_files.h"
 
 namespace redraft::net {
 
@@ -145,6 +146,7 @@ class Server final : public replica::Host, private ClientSink {
   std::string allocator_report() const override { return net::allocator_report(); }
   Status write_config_file(const std::string& path, const std::string& text) override;
   std::optional<std::string> read_config_file(const std::string& path) override;
+  const replica::Settings* edited_configuration() override;
   Status try_settings(std::span<const std::string_view> changed) override { return ports_.try_settings(changed); }
   void setting_changed(std::string_view name) override;
   void stop(int exit_status) override;
@@ -223,6 +225,8 @@ class Server final : public replica::Host, private ClientSink {
   std::optional<OwnProxy> proxy_;
   std::function<std::uint64_t()> take_unreachable_leader_ = [] { return 0; };
   TlsHandshakes handshakes_;
+  replica::ConfigFiles config_files_{settings_};
+  std::optional<replica::Settings> edited_settings_;
   Ports ports_{main_loop_.get(), settings_, certificates_, clients_, handshakes_, peers_};
   BusyClients busy_clients_{clients_, ports_.listeners(), handshakes_};
   ServerCalls calls_;

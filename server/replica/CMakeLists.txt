@@ -10,7 +10,7 @@ target_link_libraries(version PRIVATE warnings)
 
 # redis.conf and its names; everything that reads a setting may use it.
 add_library(settings settings/settings.cc settings/settings_file.cc settings/settings_table.cc settings/settings_text.cc
-  settings/proxy_settings.cc settings/shared_setting.cc)
+  settings/config_files.cc settings/proxy_settings.cc settings/shared_setting.cc)
 target_link_libraries(settings PUBLIC basics PRIVATE commands fmt::fmt)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.
@@ -22,7 +22,7 @@ add_library(state
   state/acl_file.cc state/audit_range.cc state/config_plan.cc state/config_record.cc state/entry_payload.cc
   state/fragments.cc state/logged_command.cc state/lookahead.cc state/once.cc state/own_users.cc state/password_hash.cc
   state/search_changes.cc state/session_requests.cc state/skipped_commands.cc state/state_machine.cc
-  state/reply_estimate.cc state/transactions.cc state/user_changes.cc
+  state/reply_estimate.cc state/transactions.cc state/user_changes.cc state/change_times.cc
   state/shards/borrowed_keys.cc state/shards/catalog.cc state/shards/copy_marks.cc state/shards/map_changes.cc
   state/shards/map_records.cc state/shards/message_outbox.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc
   state/shards/part_runner.cc

@@ -20,6 +20,7 @@ namespace redraft::replica {
 class ApplyRecord;
 class ArchiveFeed;
 class Session;
+class Settings;
 struct DiskRequest;
 struct BulkRequest;
 
@@ -188,6 +189,8 @@ class Host {
   // CONFIG REWRITE's file: written to a temporary name, synced, renamed. Errors are whole error lines for the client.
   [[nodiscard]] virtual Status write_config_file(const std::string& path, const std::string& text) = 0;
   [[nodiscard]] virtual std::optional<std::string> read_config_file(const std::string& path) = 0;
+  // Returns the configuration that a restart would read now. Returns null if its files are unchanged or have a mistake.
+  [[nodiscard]] virtual const Settings* edited_configuration() { return nullptr; }
   // CONFIG SET wants these directives to be as they are now. An error is what its client is told, and they change back.
   [[nodiscard]] virtual Status try_settings(std::span<const std::string_view> /*changed*/) { return Done{}; }
   // CONFIG SET changed a directive that the host acts upon (maxclients, timeout, loglevel...).

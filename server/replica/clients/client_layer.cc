@@ -320,6 +320,7 @@ void ClientLayer::users_replaced(const std::set<std::string>& names) {
 // Passes the reply of an applied change to settings or users to its requester on this node: ConfigSync, or a client
 // whose change was forwarded to the leader. The command's first argument is the id of the requesting node.
 void ClientLayer::change_applied(const commands::Context& context, std::string_view reply) {
+  config_sync_.cluster_changed();
   if (context.arguments[0] == kAdminRequester) return other_shards_->admin_entry_applied(context.origin, reply);
   if (context.arguments[0] != std::to_string(self_.node)) return;
   config_sync_.applied(context.origin, reply);

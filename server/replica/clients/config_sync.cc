@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "server/replica/clients/cross_shard/other_shards.h"
+#include "server/replica/settings/shared_setting.h"
+#include "server/replica/state/change_times.h"
 #include "server/replica/state/connection_id.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -52,7 +54,7 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
 
 bool ConfigSync::work_is_left() const {
   return (step_ == Step::kBarrier && group_.reads().passed() >= round_) ||
-         (step_ == Step::kSent && unconfirmed_ == 0) || (step_ == Step::kDone && record_is_due_);
+         (step_ == Step::kSent && unconfirmed_ == 0) || (step_ == Step::kDone && (record_is_due_ || must_check_files_));
 }
 
 void ConfigSync::turn() {
@@ -74,6 +76,7 @@ void ConfigSync::turn() {
       if (now_.monotonic_us >= retry_us_ || group_.raft()->term().value != term_) retry_after(0);
       return;
     case Step::kDone:
+      if (std::exchange(must_check_files_, false)) retire_edits_in_files();
       if (std::exchange(record_is_due_, false)) write_record();
       return;
   }
@@ -84,7 +87,52 @@ void ConfigSync::retry_after(std::uint64_t delay_us) {
   retry_us_ = now_.monotonic_us + delay_us;
 }
 
+// Returns the lines that differ from `record`, but were edited before the cluster's value was last changed. Ages are
+// compared, because this machine's clock may be wrong.
+std::set<std::string> ConfigSync::outdated_edits(const ConfigRecord& record, const ConfigLines& lines,
+                                                 const Values& values) const {
+  const ChangeTimes changes(*group_.state().store());
+  const ConfigSource& source = values.source;
+  std::set<std::string> names = record.differences(lines);
+  std::erase_if(names, [&](std::string_view name) {
+    const bool is_user = name.starts_with(kUserLinePrefix);
+    const bool is_in_acl_file = is_user && !values.acl_file.empty();
+    const std::optional<std::int64_t> edited_ms = is_in_acl_file ? source.acl_file_edited_ms : source.edited_ms;
+    const std::string_view title = is_shared_setting_name(name) ? name.substr(kNodeSettingsLine.size()) : name;
+    const bool is_option = source.options.contains(is_user ? "user" : title);
+    if (!edited_ms || is_option || (source.has_pipe && !is_in_acl_file)) return true;
+    const Directive* const directive = find_directive(name);
+    const std::int64_t changed_ms = changes.of(directive == nullptr ? name : directive->stored_name());
+    return changed_ms == 0 || static_cast<std::int64_t>(now_.wall_ms) - *edited_ms < group_.wall_ms() - changed_ms;
+  });
+  return names;
+}
+
+// A file has one time for all its lines, so a later edit of another line would make an outdated edit look new. The node
+// therefore records such an edit as seen while it still can tell.
+void ConfigSync::retire_edits_in_files() {
+  const Settings* const edited = host_.edited_configuration();
+  if (edited == nullptr) return;
+  const ConfigLines present = replicated_lines(*edited);
+  for (const std::string& name : outdated_edits(ConfigRecord(lines_), present, edited->values())) {
+    lines_.erase(name);
+    if (present.contains(name)) lines_.emplace(name, present.at(name));
+    record_is_due_ = true;
+  }
+}
+
 void ConfigSync::send_changes() {
+  // A later attempt would find the times of this node's own changes.
+  if (recorded_ && !std::exchange(has_compared_times_, true)) {
+    for (const std::string& name : outdated_edits(*recorded_, lines_, settings_.values())) {
+      host_.log(LogLevel::kWarning,
+                fmt::format("Ignoring the edit of '{}' in this node's configuration, because the cluster's value was "
+                            "changed after it",
+                            name.substr(is_shared_setting_name(name) ? kNodeSettingsLine.size() : 0)));
+      recorded_->adopt(name, lines_);
+      record_is_stale_ = true;
+    }
+  }
   ConfigPlan planned = plan(group_.state().users());
   warnings_ = std::move(planned.warnings);
   if (planned.changes.empty()) return finish();
@@ -177,7 +225,7 @@ void ConfigSync::read_record() {
 void ConfigSync::write_record() {
   const std::string& path = settings_.values().config_record;
   ConfigRecord record(lines_);
-  if (path.empty() || record == recorded_) return;
+  if (path.empty() || (record == recorded_ && !record_is_stale_)) return;
   ConfigRecord of_cluster = record;
   Status written = host_.write_config_file(path + kNodeRecordSuffix, of_cluster.extract_node_settings().encode());
   if (written) written = host_.write_config_file(path, of_cluster.encode());
@@ -188,6 +236,7 @@ void ConfigSync::write_record() {
                     written.error().message));
   }
   recorded_ = std::move(record);
+  record_is_stale_ = false;
 }
 
 void ConfigSync::line_rewritten(std::string_view name, std::string_view before, std::string_view after) {

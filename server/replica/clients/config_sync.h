@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -39,6 +40,8 @@ class ConfigSync {
   [[nodiscard]] bool awaits_leader() const { return step_ == Step::kSent; }
   // Reports that a change of settings or users from this node has been applied.
   void applied(const Caller& origin, std::string_view reply);
+  // Reports that any change of settings or users has been applied.
+  void cluster_changed() { must_check_files_ = true; }
 
   // Returns true while a configuration line that may have changed is not in effect yet. A connection's first command
   // should wait during that time.
@@ -57,6 +60,9 @@ class ConfigSync {
  private:
   enum class Step : std::uint8_t { kWait, kBarrier, kSent, kDone };
 
+  [[nodiscard]] std::set<std::string> outdated_edits(const ConfigRecord& record, const ConfigLines& lines,
+                                                     const Values& values) const;
+  void retire_edits_in_files();
   void send_changes();
   [[nodiscard]] bool send(const UserChange& change);
   [[nodiscard]] bool send_to_home(std::span<const UserChange> changes);
@@ -78,6 +84,9 @@ class ConfigSync {
   ConfigLines lines_;
   std::optional<ConfigRecord> recorded_;  // the content of the record file, if it is known
   bool record_is_due_ = false;
+  bool record_is_stale_ = false;  // `recorded_` has adopted lines that the file lacks
+  bool has_compared_times_ = false;
+  bool must_check_files_ = false;
   std::optional<ConfigLines> loading_users_;
   bool has_changes_ = false;
   bool withholds_data_ = false;

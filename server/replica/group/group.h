@@ -213,6 +213,10 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] ReadMarks& marks() { return marks_; }
   // Returns the leader's clock if this node is the leader, and otherwise the clock of the newest applied entry.
   [[nodiscard]] std::uint64_t clock_ms() { return leading() ? clock_.read_ms(now_) : state_.store()->clock_ms(); }
+  // Returns this node's estimate of the cluster's time since 1970, which does not depend on its own system clock.
+  [[nodiscard]] std::int64_t wall_ms() {
+    return state_.store()->to_wall_ms(std::max(clock_ms(), clock_.known_ms(now_)));
+  }
   // Returns the time since the beginning of this event loop iteration, at which `clock_ms` was read.
   [[nodiscard]] std::uint64_t turn_age_ms() const {
     return (std::max(host_.monotonic_us(), now_.monotonic_us) - now_.monotonic_us) / 1000;

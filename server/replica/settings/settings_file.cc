@@ -15,6 +15,7 @@
 
 #include "base/hex.h"
 #include "server/commands/letter_case.h"
+#include "server/replica/settings/config_files.h"
 #include "server/replica/settings/settings_table.h"
 #include "server/replica/version.h"
 
@@ -217,6 +218,11 @@ void SettingsFile::change_directory() {
 }
 
 Result<std::string> SettingsFile::read(const std::string& path) {
+  ConfigSource& source = settings_.values_.source;
+  source.files[path] = file_state(path);
+  const std::optional<std::int64_t> edited_ms = modified_ms(path);
+  source.has_pipe = source.has_pipe || !edited_ms;
+  source.edited_ms = std::max(source.edited_ms, edited_ms);
   Result<std::string> text = read_text_file(path);
   if (!text) return unreadable(path, text.error());
   return text;
@@ -282,6 +288,8 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
     warnings_.push_back(fmt::format("line {} of the configuration: '{}' {}", line, name, what));
   };
   const Directive* directive = find_directive(name);
+  const bool is_option = depth_ == 1 && line >= first_option_line_;
+  if (is_option) settings_.values_.source.options.emplace(directive == nullptr ? name : directive->name);
   if (directive != nullptr) {
     std::vector<std::string> arguments(words.begin() + 1, words.end());
     if (arguments.size() == 1 && directive->is(Directive::kMultiArgument) && !arguments[0].empty()) {
@@ -309,7 +317,6 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
     }
     // Several save lines add up; the first replaces the default. So do nodes lines, but the first of them on the
     // command line replaces those of the file.
-    const bool is_option = depth_ == 1 && line >= first_option_line_;
     const bool adds_nodes = directive->name == "nodes" && !(is_option && seen_.insert("--nodes").second);
     const bool first = seen_.insert(std::string(directive->name)).second;
     if ((directive->type == Directive::Type::kSave || adds_nodes) && !first && !text.empty() && !canonical->empty()) {
@@ -370,6 +377,10 @@ Status SettingsFile::finish() {
   // Redis opens these when it has read everything and stands in `dir`.
   for (std::string* path : {&values.acl_file, &values.log_file, &values.pid_file, &values.unix_socket}) {
     *path = absolute(*path);
+  }
+  if (!values.acl_file.empty()) {
+    values.source.files[values.acl_file] = file_state(values.acl_file);
+    values.source.acl_file_edited_ms = modified_ms(values.acl_file);
   }
   const std::string* append_only = settings_.find("appendonly");
   const auto text_of = [this](std::string_view name) -> std::string& {
@@ -433,11 +444,13 @@ Result<Settings> Settings::from_command_line(std::span<const std::string> argume
   std::string text;
   std::string options;
   std::size_t i = 0;
+  settings.values_.source.arguments.assign(arguments.begin(), arguments.end());
   if (!arguments.empty() && !arguments[0].starts_with("-")) {
     std::error_code none;
     settings.config_file_ = std::filesystem::absolute(arguments[0], none).lexically_normal().string();
-    Result<std::string> read = SettingsFile::read(settings.config_file_);
+    Result<std::string> read = file.read(settings.config_file_);
     if (!read) return read.error();
+    settings.values_.source.arguments[0] = settings.config_file_;
     text = *read + "\n";
     i = 1;
   }
@@ -464,6 +477,7 @@ Result<Settings> Settings::from_command_line(std::span<const std::string> argume
     }
   }
   if (from_stdin) {
+    settings.values_.source.has_pipe = true;
     Result<std::string> read = read_stream(stdin);
     if (!read) return unreadable("-", read.error());
     text += *read;

@@ -39,7 +39,7 @@ class SettingsFile {
   // A path, with wildcards as in `include`, relative to the `dir` that was read last; Redis's "Fatal error, can't open
   // config file".
   [[nodiscard]] Status load_files(const std::string& pattern);
-  [[nodiscard]] static Result<std::string> read(const std::string& path);
+  [[nodiscard]] Result<std::string> read(const std::string& path);
 
   // Says where the options of the command line begin in the text that is loaded next.
   void set_first_option_line(std::size_t line) { first_option_line_ = line; }

@@ -1,6 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,9 +27,22 @@ struct OutputLimit {
   std::uint64_t soft_seconds = 0;
 };
 
+// The files and arguments from which a configuration was read.
+struct ConfigSource {
+  std::vector<std::string> arguments;
+  std::map<std::string, std::string> files;  // the `file_state` of each path, from before it was read
+  bool has_pipe = false;
+  // The newest modification times. A line from a pipe or an option has no time, and counts as new.
+  std::optional<std::int64_t> edited_ms;
+  std::optional<std::int64_t> acl_file_edited_ms;
+  std::set<std::string, std::less<>> options;  // the directives on the command line
+};
+
 // The parsed values of the directives that the code reads. The defaults are those of Redis 7.2, where Redis has the
 // directive. Fields in milliseconds end in _ms.
 struct Values {
+  ConfigSource source;
+
   // Listeners and connections
   std::vector<std::string> bind = {"*", "-::*"};
   // The value of `bind` at startup. The peer port and the advertised address keep using this value after

@@ -84,6 +84,21 @@ bool ConfigRecord::differs(std::string_view name, const ConfigLines& lines) cons
   return line == lines.end() ? digests_.contains(name) : !has(name, line->second);
 }
 
+std::set<std::string> ConfigRecord::differences(const ConfigLines& lines) const {
+  std::set<std::string> names;
+  for (const ConfigLines* side : {&lines, &digests_}) {
+    for (const auto& [name, value] : *side) {
+      if (differs(name, lines)) names.insert(name);
+    }
+  }
+  return names;
+}
+
+void ConfigRecord::adopt(const std::string& name, const ConfigLines& lines) {
+  digests_.erase(name);
+  if (const auto line = lines.find(name); line != lines.end()) digests_.emplace(name, line_digest(line->second));
+}
+
 bool ConfigRecord::differs_for_cluster(const ConfigLines& lines) const {
   const auto has_changed = [&](const auto& line) {
     return !is_shared_setting_name(line.first) && differs(line.first, lines);

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -46,6 +47,10 @@ class ConfigRecord {
   [[nodiscard]] bool has(std::string_view name, std::string_view value) const;
   // Returns true if the line `name` was added, edited or removed in `lines`, compared with this record.
   [[nodiscard]] bool differs(std::string_view name, const ConfigLines& lines) const;
+  // Returns the names of all such lines.
+  [[nodiscard]] std::set<std::string> differences(const ConfigLines& lines) const;
+  // Takes the line `name`, or its absence, from `lines`.
+  void adopt(const std::string& name, const ConfigLines& lines);
   // Returns true if that holds for a cluster setting or a user.
   [[nodiscard]] bool differs_for_cluster(const ConfigLines& lines) const;
   friend bool operator==(const ConfigRecord&, const ConfigRecord&) = default;

@@ -20,6 +20,7 @@
 #include "server/commands/scripts.h"
 #include "server/commands/search/access.h"
 #include "server/commands/waiters.h"
+#include "server/replica/state/change_times.h"
 #include "server/replica/state/logged_command.h"
 #include "server/replica/state/lookahead.h"
 #include "server/replica/state/once.h"
@@ -465,6 +466,9 @@ void StateMachine::change_settings(commands::Context& context) {
   if (const auto password = store_->setting("requirepass"); password && has(Feature::kHashedRequirepass)) {
     store_->set_setting("requirepass", local::hashed_requirepass(*password));
   }
+  std::vector<std::string> names;
+  for (std::size_t i = 1; i < context.arguments.size(); i += 2) names.emplace_back(context.arguments[i]);
+  note_change_times(context, names);
   if (has(Feature::kImportMode)) store_->pause_expiry(store_->setting("import-mode") == "yes");
   adopt_dispute();
   memory_budget_.save(*store_);
@@ -473,6 +477,14 @@ void StateMachine::change_settings(commands::Context& context) {
   effects_.new_settings = true;
   context.reply.ok();
   replies_.change_applied(context, "+OK\r\n");
+}
+
+// The requester "0" is the cluster itself, as with its initial settings and with a copy of the home shard's.
+void StateMachine::note_change_times(const commands::Context& context, std::span<const std::string> names) {
+  if (!has(Feature::kChangeTimes) || context.arguments[0] == "0") return;
+  ChangeTimes times(*store_);
+  for (const std::string& name : names) times.note(name, store_->to_wall_ms(context.clock_ms));
+  times.save(*store_);
 }
 
 // requirepass is the password of "default" (redis.io/docs/management/security/acl).
@@ -501,6 +513,7 @@ void StateMachine::change_users(commands::Context& context) {
     change[0] == "load" ? replies_.users_replaced(replaced) : replies_.user_changed(change[1]);
     context.reply.ok();
   }
+  if (changed) note_change_times(context, ChangeTimes::names_of_users(change));
   replies_.change_applied(context, context.reply.out());
 }
 

@@ -176,6 +176,7 @@ class StateMachine {
   [[nodiscard]] bool follow(commands::Context& context, std::string_view source);
   [[nodiscard]] bool is_read_only(const commands::Command& command) const;
   void change_users(commands::Context& context);
+  void note_change_times(const commands::Context& context, std::span<const std::string> names);
   void set_default_password(std::string_view password);
   void digest(const commands::Context& context, std::uint64_t from);
   [[nodiscard]] std::string digest_of(const AuditRange& range);
