@@ -1,7 +1,5 @@
 #include "server/net/tls/certificates.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <ctime>
 #include <filesystem>
@@ -11,16 +9,10 @@
 
 #include "server/net/say.h"
 #include "server/net/tls/directives.h"
+#include "server/replica/settings/config_files.h"
 
 namespace redraft::net::tls {
 namespace {
-
-std::string state_of_file(const std::string& path) {
-  struct stat file {};
-  if (path.empty() || stat(path.c_str(), &file) != 0) return "none ";
-  return std::to_string(file.st_ino) + ':' + std::to_string(file.st_size) + ':' + std::to_string(file.st_mtim.tv_sec) +
-         '.' + std::to_string(file.st_mtim.tv_nsec) + ' ';
-}
 
 // Returns a text that changes whenever one of the files, or a file in tls-ca-cert-dir, is written or replaced.
 std::string state_of_files(const Options& options) {
@@ -28,12 +20,12 @@ std::string state_of_files(const Options& options) {
   for (const std::string* path :
        {&options.cert_file, &options.key_file, &options.client_cert_file, &options.client_key_file,
         &options.ca_cert_file, &options.ca_cert_dir, &options.dh_params_file}) {
-    state += state_of_file(*path);
+    state += replica::file_state(*path);
   }
   std::error_code error;  // a directory that cannot be listed adds nothing
   for (std::filesystem::directory_iterator entry(options.ca_cert_dir, error), end; !error && entry != end;
        entry.increment(error)) {
-    state += state_of_file(entry->path());
+    state += replica::file_state(entry->path());
   }
   return state;
 }
@@ -126,8 +118,13 @@ void Certificates::watch_files() {
 void Certificates::finish_reload(std::optional<Loaded> loaded) {
   if (!loaded) return reload_error_.clear();
   if (loaded->options != options_of(settings_)) return;  // CONFIG SET has changed the options during the reload
-  const std::string error =
+  std::string error =
       loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
+  // The other nodes have the same CAs, so they would refuse this process, or it them.
+  if (error.empty() && peers_by_tls(settings_) && context_ != nullptr && context_->trusts_itself() &&
+      !(*loaded->context)->trusts_itself()) {
+    error = "no CA in tls-ca-cert-file has signed the certificate. Keep both CAs there while you replace one";
+  }
   if (error.empty()) {
     install(std::move(*loaded));
     say::notice("Reloaded the TLS certificates");

@@ -303,4 +303,17 @@ std::string Context::expired(std::int64_t now_s) const {
   return error;
 }
 
+bool Context::trusts_itself() const {
+  SSL_CTX* const context = (client_ != nullptr ? client_ : server_).get();
+  X509* const certificate = SSL_CTX_get0_certificate(context);
+  STACK_OF(X509)* chain = nullptr;
+  const std::unique_ptr<X509_STORE_CTX, FreeBy<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
+  const bool is_trusted = certificate != nullptr && check != nullptr &&
+                          SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain) == 1 &&
+                          X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, chain) == 1 &&
+                          X509_verify_cert(check.get()) == 1;
+  ERR_clear_error();
+  return is_trusted;
+}
+
 }  // namespace redraft::net::tls

@@ -94,6 +94,8 @@ class Context {
   [[nodiscard]] const std::optional<Certificate>& ca_certificate() const { return ca_certificate_; }
   // Returns a sentence that names a certificate that is not valid at `now_s`, or an empty string if all are valid.
   [[nodiscard]] std::string expired(std::int64_t now_s) const;
+  // Returns true if the configured CAs have signed the certificate for outgoing connections.
+  [[nodiscard]] bool trusts_itself() const;
 
  private:
   using UniqueContext = std::unique_ptr<SSL_CTX, FreeBy<SSL_CTX_free>>;

@@ -343,7 +343,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     integer("tls-session-cache-timeout", kEffect, "300", 0, kIntMax),
     flag("tls-cluster", kEffect, false),
     flag("tls-replication", kEffect, false),
-    integer("tls-auto-reload-interval", kEffect, "0", 0, kIntMax),
+    integer("tls-auto-reload-interval", kEffect, "1", 0, kIntMax),
     choice("tls-auth-clients", kEffect, "yes", "no yes optional"),
     choice("tls-auth-clients-user", kEffect, "off", "off CN URI"),
     flag("tls-prefer-server-ciphers", kEffect, false),
