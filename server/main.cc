@@ -40,7 +40,6 @@
 #include "server/replica/restart_status.h"
 #include "server/replica/settings/settings.h"
 #include "server/replica/state/own_users.h"
-#include "server/replica/state/password_hash.h"
 #include "server/replica/version.h"
 #include "server/tools/backup/backup_tool.h"
 #include "server/tools/offline_tools.h"
@@ -138,9 +137,6 @@ Result<std::unique_ptr<redraft::proxy::ProxyPort>> open_proxy_port(const redraft
   auto node = server.listen_to_proxy();
   if (!node.ok()) return node.error();
   options.node = std::move(node).value();
-  options.sign = [secret = settings.values().cluster_secret](std::string_view text) {
-    return redraft::replica::local::proxy_signature(secret, text);
-  };
   auto opened = redraft::proxy::ProxyPort::open(options, server.shared_settings());
   if (!opened.ok()) return opened;
   redraft::proxy::ProxyPort* const proxy = opened->get();

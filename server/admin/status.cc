@@ -9,6 +9,7 @@
 
 #include "server/admin/handlers.h"
 #include "server/admin/proxies.h"
+#include "server/admin/secrets.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
 
@@ -343,7 +344,9 @@ Status show_status(const Arguments& arguments, Console& console) {
   Health health = shards ? Health::of(*shards) : Health{Health::State::kUnavailable, {}};
   const std::vector<http::Proxy> proxies = shards ? proxies_of(*shards) : std::vector<http::Proxy>();
   // Only this command judges the proxies, so that none of them keeps an operator from working on the nodes.
-  for (http::Problem& problem : http::diagnose_proxies(proxies)) {
+  std::vector<http::Problem> further = http::diagnose_proxies(proxies);
+  if (shards) std::ranges::move(diagnose_secrets(*shards, proxies), std::back_inserter(further));
+  for (http::Problem& problem : further) {
     if (problem.severity != Severity::kNote) health.state = std::max(health.state, Health::State::kDegraded);
     health.problems.push_back(std::move(problem));
   }

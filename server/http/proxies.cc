@@ -28,7 +28,7 @@ Problem refusal_of(const Proxy& proxy) {
           fmt::format("A proxy at {} is refused: {}.", proxy.address(),
                       is_early ? "the cluster is below feature level 5" : "its proxy-secret is not that of the node"),
           is_early ? "Finish the upgrade with redraft-admin upgrade finalize."
-                   : "Give the proxy and all nodes the same proxy-secret, and restart the one that you change."};
+                   : "Give the proxy and all nodes the same proxy-secret."};
 }
 
 }  // namespace
@@ -100,7 +100,7 @@ std::vector<Problem> Proxy::problems() const {
     add(kWarning,
         *left_s > 0 ? "has a certificate that expires in " + duration_text(*left_s)
                     : "has a certificate that has expired, or is not valid yet",
-        "Install a new one. With tls-auto-reload-interval, the proxy needs no restart for that.");
+        "Install a new one. The proxy needs no restart for that, unless tls-auto-reload-interval is 0.");
   }
   if (const std::string_view reason = report.part("tls_reload_error"); !reason.empty()) {
     add(kWarning, fmt::format("could not load its changed certificate files: {}", reason),

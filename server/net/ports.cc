@@ -49,7 +49,8 @@ void Ports::share_settings() {
                         .proxy_in_doubt_timeout_ms = std::stoull(*settings_.find("proxy-indoubt-timeout")),
                         .maxclients = settings_.values().maxclients,
                         .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
-                        .peer_addresses = std::make_shared<HostAddresses>(peers_.known_addresses())});
+                        .peer_addresses = std::make_shared<HostAddresses>(peers_.known_addresses()),
+                        .secrets = replica::Secrets::of(settings_, "cluster-secret")});
 }
 
 // Proxied clients cannot log in by certificate, because the leader cannot verify a proxy's claim about one.

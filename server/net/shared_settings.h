@@ -7,6 +7,7 @@
 
 #include "server/net/name_lookup.h"
 #include "server/net/tls/context.h"
+#include "server/replica/settings/secrets.h"
 
 namespace redraft::net {
 
@@ -20,6 +21,7 @@ struct ConnectionSettings {
   std::uint32_t maxclients = 0;
   std::uint32_t tcp_keepalive_s = 0;
   std::shared_ptr<const HostAddresses> peer_addresses = {};  // at which this node has reached its peers
+  replica::Secrets secrets = {};                             // with which the proxy of this process proves itself
 };
 
 // Passes the node's current settings from the main loop to other threads. Those threads call `get` for each new

@@ -15,7 +15,7 @@ target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy
 
 # The threads and sockets of the proxy port and of the relays.
 add_library(proxy proxy_port.cc socket_host.cc relay/relay_thread.cc)
-target_link_libraries(proxy PUBLIC proxy_core net_transport node_link)
+target_link_libraries(proxy PUBLIC proxy_core net_transport node_link settings)
 
 # `redraft-server proxy`: the same port in a process without a node.
 add_library(standalone_proxy standalone/options.cc standalone/probes.cc standalone/process_report.cc

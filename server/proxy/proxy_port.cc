@@ -104,7 +104,9 @@ ProxyPort::Thread::Thread(const Options& options, const net::SharedSettings& set
       settings_(settings),
       clients_max_(net::take_all_descriptors() / kDescriptorsPerClient),
       host_(loop_.get(), settings, options.node),
-      proxy_(host_, options.sign, hex_number(net::random_seed()), options.nodes) {
+      proxy_(
+          host_, [&settings](std::string_view text) { return settings.get().secrets.sign(text); },
+          hex_number(net::random_seed()), options.nodes) {
   ticks_ =
       net::make_handle<uv_timer_t>(this, [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); });
   turn_end_ = net::make_handle<uv_prepare_t>(

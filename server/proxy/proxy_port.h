@@ -25,7 +25,6 @@ class ProxyPort {
     std::string unix_socket;  // a path; empty for no unix socket
     std::uint32_t unix_socket_permissions = 0;
     std::uint32_t backlog = 511;
-    Sign sign;
     // A node sets the socket name that net::Server::listen_to_proxy returned, and a standalone proxy the addresses.
     std::string node;
     std::vector<std::string> nodes;

@@ -31,6 +31,14 @@ struct Renew : NoFields {
   static constexpr std::string_view kName = "renew";
 };
 
+// The client is logged in. This follows the reply to the request that has logged it in.
+struct Login {
+  static constexpr std::string_view kName = "login";
+  std::string_view user;
+  std::string_view ticket;
+  static auto fields(auto& self) { return std::tie(self.user, self.ticket); }
+};
+
 // The oldest request has blocked.
 struct Blocked : NoFields {
   static constexpr std::string_view kName = "blocked";

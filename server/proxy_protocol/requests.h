@@ -105,6 +105,15 @@ struct SetAddress {
   static auto fields(auto& self) { return std::tie(self.peer, self.local); }
 };
 
+// Precedes the AUTH that a proxy repeats, which then needs no valid password. The values are from the note `login`.
+struct RestoreLogin {
+  static constexpr std::string_view kName = "LOGIN";
+  std::string_view user;
+  std::string_view ticket;
+  bool repeats_auth = false;  // false for a client that needed no password
+  static auto fields(auto& self) { return std::tie(self.user, self.ticket, self.repeats_auth); }
+};
+
 struct RestoreWatches {
   static constexpr std::string_view kName = "WATCHES";
   std::string_view descriptions;

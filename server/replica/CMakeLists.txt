@@ -10,8 +10,8 @@ target_link_libraries(version PRIVATE warnings)
 
 # redis.conf and its names; everything that reads a setting may use it.
 add_library(settings settings/settings.cc settings/settings_file.cc settings/settings_table.cc settings/settings_text.cc
-  settings/config_files.cc settings/proxy_settings.cc settings/shared_setting.cc)
-target_link_libraries(settings PUBLIC basics PRIVATE commands fmt::fmt)
+  settings/config_files.cc settings/proxy_settings.cc settings/secrets.cc settings/shared_setting.cc)
+target_link_libraries(settings PUBLIC basics PRIVATE commands OpenSSL::Crypto fmt::fmt)
 
 # What INFO, COMMANDLOG and LATENCY show of commands.
 add_library(metrics metrics/command_log.cc metrics/hot_keys.cc metrics/latency_monitor.cc metrics/secrets.cc metrics/timings.cc)
@@ -57,7 +57,7 @@ add_library(group
   group/data_limit.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc group/read_marks.cc
   group/read_rounds.cc
   group/replicated_log.cc group/reservations.cc group/search_scans.cc group/snapshot_pace.cc group/snapshots.cc
-  group/start_over.cc
+  group/start_over.cc group/ticket_key.cc
   group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 

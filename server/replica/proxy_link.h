@@ -78,7 +78,8 @@ struct ProxyLink {
   std::uint64_t handshake_us = 0;
   std::uint64_t inherited_index = 0;  // the client's writes at earlier leaders are at or below this log index
   bool receives_invalidations = false;
-  bool client_uses_tls = false;  // the client connected to the proxy port with TLS
+  bool client_uses_tls = false;     // the client connected to the proxy port with TLS
+  std::uint64_t repeated_auth = 0;  // the number of the AUTH that follows a restored login; 0: none
 
   // The `wait_` fields describe a blocking command that a change of leader has interrupted. The first blocking command
   // on this connection resumes it.

@@ -12,6 +12,9 @@ namespace redraft::replica {
 
 // Counters of one node since its start or CONFIG RESETSTAT: what INFO shows. Node-local, never looked at by apply.
 struct Statistics {
+  // When CONFIG SET has last changed cluster-secret and proxy-secret, by the monotonic clock.
+  std::map<std::string, std::uint64_t, std::less<>> secret_set_ms;
+
   // A count and its rate over the last sixteen samples of 100 ms, as Redis's instantaneous metrics.
   struct Rate {
     std::uint64_t total = 0;

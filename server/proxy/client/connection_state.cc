@@ -104,6 +104,7 @@ void ConnectionState::run(const commands::Command& command, Arguments arguments)
   switch (command.id) {
     case CommandId::kAuth:
       login_ = resp::encode_request(arguments);
+      login_ticket_ = {};
       return;
     case CommandId::kHello:
       return hello(arguments);
@@ -158,6 +159,7 @@ void ConnectionState::hello(Arguments arguments) {
   for (std::size_t i = 2; i < arguments.size(); ++i) {
     if (equals_ignoring_case(arguments[i], "auth") && i + 2 < arguments.size()) {
       login_ = resp::encode_request({"AUTH", arguments[i + 1], arguments[i + 2]});
+      login_ticket_ = {};
       i += 2;
     } else if (equals_ignoring_case(arguments[i], "setname") && i + 1 < arguments.size()) {
       name_from_hello_ = arguments[++i];
@@ -230,6 +232,7 @@ void ConnectionState::reset() {
                 [](const auto& setting) { return !setting.first.starts_with("lib-") && setting.first != "capa"; });
   fresh.replication_ = std::move(replication_);
   fresh.knows_its_id_ = knows_its_id_;
+  fresh.gets_login_tickets_ = gets_login_tickets_;
   fresh.receives_invalidations_ = receives_invalidations_;
   fresh.skips_this_ = skips_this_;
   *this = std::move(fresh);
@@ -359,6 +362,10 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
   const auto add = [&](std::string request, std::size_t replies = 1, Step::Kind kind = Step::Kind::kRequired) {
     add_step(steps, std::move(request), replies, kind);
   };
+  if (has_login_ticket()) {  // if the leader refuses it, the password decides
+    add(protocol::encode(protocol::RestoreLogin{login_ticket_.user, login_ticket_.ticket, logged_in()}), 1,
+        Step::Kind::kMayFail);
+  }
   add(login_);
   add(move.after_login);
   if (resp3_) add(resp::encode_request({"HELLO", "3"}));

@@ -72,6 +72,10 @@ class ConnectionState {
   void end_request(const commands::Command& command);
 
   // ---- Notes: push messages from the leader to the proxy
+  void keep_login_ticket(std::string_view user, std::string_view ticket) {
+    login_ticket_ = {std::string(user), std::string(ticket)};
+    gets_login_tickets_ = true;
+  }
   void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
   void describe_watches(std::string_view description);
   void watches_verified(std::uint64_t index) { watch_.verified = index; }
@@ -82,6 +86,8 @@ class ConnectionState {
   // ---- Queries
   [[nodiscard]] bool resp3() const { return resp3_; }
   [[nodiscard]] bool logged_in() const { return !login_.empty(); }
+  [[nodiscard]] bool has_login_ticket() const { return !login_ticket_.ticket.empty(); }
+  [[nodiscard]] bool gets_login_tickets() const { return gets_login_tickets_; }
   [[nodiscard]] bool knows_its_id() const { return knows_its_id_; }
   // Returns true if CLIENT REPLY suppresses the reply to the current request.
   [[nodiscard]] bool muted() const { return replies_off_ || skips_this_; }
@@ -153,6 +159,10 @@ class ConnectionState {
  private:
   enum Kind : std::uint8_t { kChannels, kPatterns, kShardChannels, kKinds };
   using Names = std::set<std::string, std::less<>>;
+  struct LoginTicket {
+    std::string user = {};
+    std::string ticket = {};
+  };
   struct Transaction {
     bool open = false;
     bool writes = false;
@@ -197,6 +207,8 @@ class ConnectionState {
   void remember(std::vector<std::string>& requests, std::string request);
 
   std::string login_;  // an AUTH request; empty for the default user
+  LoginTicket login_ticket_;
+  bool gets_login_tickets_ = false;
   bool resp3_ = false;
   std::string database_;
   std::map<std::string, std::string> settings_;  // requests such as CLIENT SETNAME, keyed by the setting's name

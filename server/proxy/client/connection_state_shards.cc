@@ -59,6 +59,7 @@ bool ConnectionState::needs_events_of_all_shards() const {
 
 void ConnectionState::copy_login(const ConnectionState& from) {
   login_ = from.login_;
+  login_ticket_ = from.login_ticket_;
   resp3_ = from.resp3_;
   database_ = from.database_;
   settings_ = from.settings_;

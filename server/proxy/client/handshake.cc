@@ -82,10 +82,11 @@ Handshake::Outcome Handshake::accept(std::string_view reply, const ConnectionSta
   if (!dialect_.sends_notes) return Outcome::kAccepted;
   client_id_ = attached.client_id;
   ticket_ = proof_ ? 0 : resp::parse_uint64(attached.credential.value_or("")).value_or(0);
-  // As in Redis, a client that connected while no password was required must stay authenticated when one is set. If the
-  // new leader no longer lets such a client in, the client is closed.
-  const bool locked_out = needs_no_password_ && !attached.authenticated && !state.logged_in();
-  needs_no_password_ = attached.authenticated;
+  // As in Redis, a client that connected while no password was required must stay authenticated when one is set.
+  // If its leaders gave out no tickets for that, the client is closed.
+  const bool is_let_in = attached.authenticated || (state.has_login_ticket() && !state.logged_in());
+  const bool locked_out = needs_no_password_ && !is_let_in && !state.logged_in() && !state.gets_login_tickets();
+  needs_no_password_ = is_let_in;
   return locked_out ? Outcome::kStateLost : Outcome::kAccepted;
 }
 

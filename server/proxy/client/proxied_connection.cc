@@ -553,6 +553,8 @@ void ProxiedConnection::on_note(const protocol::Note& note) {
     stream_.paused = true;
   } else if (note.as<Renew>()) {
     session_.renew();
+  } else if (const auto login = note.as<Login>()) {
+    answered_.keep_login_ticket(login->user, login->ticket);
   } else if (note.as<Missed>()) {
     client_.close(CloseReason::kMissedMessage);
   } else if (note.as<Forwarding>() || note.as<Forwarded>()) {

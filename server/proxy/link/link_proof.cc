@@ -33,7 +33,10 @@ std::string LinkProof::encode(protocol::Handshake handshake) const {
 
 LinkProof::Verdict LinkProof::on_handshake_reply(std::string_view reply) {
   if (challenge_.empty()) return Verdict::kPassed;
-  const bool is_signed = reply.starts_with('+') && reply.ends_with(' ' + signature_of("node") + "\r\n");
+  const std::string both = signature_of("node");
+  const auto ends_with = [reply](const std::string& signature) { return reply.ends_with(' ' + signature + "\r\n"); };
+  const bool is_signed = reply.starts_with('+') &&
+                         (ends_with(both.substr(0, both.find(','))) || ends_with(both.substr(both.find(',') + 1)));
   return is_signed ? Verdict::kPassed : judge_unproven(reply);
 }
 

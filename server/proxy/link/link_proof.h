@@ -19,7 +19,8 @@
 
 namespace redraft::proxy {
 
-// Returns the signature of a text with the cluster-secret, or in a standalone proxy with the proxy-secret.
+// Returns the signature of a text with the cluster-secret, or in a standalone proxy with the proxy-secret. If a second
+// secret is accepted, a comma and its signature follow.
 using Sign = std::function<std::string(std::string_view text)>;
 
 // The proxy's side of the exchange in which it and another node prove their cluster and shard to each other, on one

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "server/replica/state/password_hash.h"
-
 namespace redraft::proxy {
 namespace {
 
@@ -14,6 +12,7 @@ constexpr std::string_view kStandaloneUsage =
     "\n"
     "  --nodes             the port, or with tls-cluster the tls-port, of some nodes; the proxy learns the others\n"
     "  --proxy-secret      the same as on the nodes; not needed for nodes on this machine that have no secret\n"
+    "  --proxy-secret-also a second accepted value; the proxy follows changes of both in its file\n"
     "  --port 6379, --bind 127.0.0.1 -::1, --unixsocket, --unixsocketperm      where clients connect\n"
     "  --tls-port, --tls-cluster yes and the other tls-* directives            TLS for clients, and to the nodes\n"
     "  --http-port, --http-bind                                                /metrics, /livez and /readyz\n"
@@ -34,15 +33,11 @@ Result<ProxyPort::Options> standalone_options(const replica::Settings& settings,
   if (!plain.ok()) return plain.error();
   auto encrypted = net::parse_listen_addresses(bind, *settings.find("tls-port"));
   if (!encrypted.ok()) return encrypted.error();
-  const auto sign = [secret = *settings.find("proxy-secret")](std::string_view text) {
-    return replica::local::proxy_signature(secret, text);
-  };
   return ProxyPort::Options{.addresses = std::move(plain).value(),
                             .tls_addresses = std::move(encrypted).value(),
                             .unix_socket = settings.values().unix_socket,
                             .unix_socket_permissions = settings.values().unix_socket_perm,
                             .backlog = settings.values().tcp_backlog,
-                            .sign = sign,
                             .node = {},
                             .nodes = std::move(nodes)};
 }

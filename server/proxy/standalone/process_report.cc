@@ -6,6 +6,7 @@
 
 #include "server/net/clock.h"
 #include "server/proxy/proxy.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/version.h"
 
 namespace redraft::proxy {
@@ -29,6 +30,8 @@ std::string describe_process(const replica::Settings& settings, const replica::l
       fmt::format("version={},commit={},port={},pid={},maxclients={},memory_bytes={},memory_max_bytes={}",
                   replica::kRedraftVersion, replica::kRedraftCommit, settings.values().main_port(), process.process_id,
                   clients_max, process.footprint_bytes, process.usable_memory_bytes);
+  text += ",secret=" + replica::secret_id(*settings.find("proxy-secret"));
+  text += ",secret_also=" + replica::secret_id(*settings.find("proxy-secret-also"));
   if (clients_max < settings.values().maxclients) text += ",limited_by=open_files";
   if (*settings.find("proxy-retry-writes") == "no") text += ",retry_writes=no";
   std::optional<std::uint64_t> first_s;

@@ -23,6 +23,7 @@
 #include "server/proxy/standalone/options.h"
 #include "server/proxy/standalone/probes.h"
 #include "server/proxy/standalone/process_report.h"
+#include "server/replica/settings/config_files.h"
 #include "server/replica/settings/proxy_settings.h"
 #include "server/replica/version.h"
 
@@ -36,21 +37,23 @@ constexpr std::uint64_t kStopPollEvery_ms = 10;
 // the clients on its own thread.
 class Process {
  public:
-  explicit Process(const replica::Settings& settings) : settings_(settings), certificates_(settings) {}
+  explicit Process(replica::Settings& settings) : settings_(settings), certificates_(settings) {}
 
   [[nodiscard]] Status open(const ProxyPort::Options& options);
   void run() { uv_run(loop_.get(), UV_RUN_DEFAULT); }
 
  private:
   void share_settings();
+  void reread_secrets();
   void measure();
   void tick_every(std::uint64_t interval_ms);
   void tick();
   void signalled();
 
-  const replica::Settings& settings_;
+  replica::Settings& settings_;
   net::Loop loop_;
   net::tls::Certificates certificates_;
+  replica::ConfigFiles config_files_{settings_};
   net::SharedSettings shared_;
   replica::local::ProcessView view_;  // at most a second old
   std::unique_ptr<ProxyPort> port_;
@@ -94,7 +97,26 @@ void Process::share_settings() {
                .proxy_in_doubt_timeout_ms = std::stoull(*settings_.find("proxy-indoubt-timeout")),
                .maxclients = settings_.values().maxclients,
                .tcp_keepalive_s = settings_.values().tcp_keepalive_s,
-               .peer_addresses = std::make_shared<net::HostAddresses>()});
+               .peer_addresses = std::make_shared<net::HostAddresses>(),
+               .secrets = replica::Secrets::of(settings_, "proxy-secret")});
+}
+
+// A proxy has no CONFIG SET, so it follows its file.
+void Process::reread_secrets() {
+  std::optional<Result<replica::Settings>> edited = config_files_.read_if_changed();
+  if (!edited) return;
+  if (*edited && (*edited)->find("proxy-secret")->empty() && !settings_.find("proxy-secret")->empty()) {
+    edited = invalid_input("it has no proxy-secret");
+  }
+  if (!*edited) {
+    return say::warning("Cannot use the changed configuration, keeping the secrets: {}", edited->error().message);
+  }
+  for (const char* const name : {"proxy-secret", "proxy-secret-also"}) {
+    const std::string& secret = *(*edited)->find(name);
+    if (secret == *settings_.find(name)) continue;
+    ensure(settings_.set(name, secret).ok(), "any text is a valid secret");
+    say::notice("Read a changed {} from the configuration", name);
+  }
 }
 
 // Reading the view also returns freed pages to the system before they could matter.
@@ -113,6 +135,7 @@ void Process::tick() {
   if (probes_) probes_->serve();
   if (!exit_by_ms_) {
     certificates_.watch_files();
+    reread_secrets();
     measure();
     return share_settings();
   }
@@ -154,7 +177,7 @@ void release_startup_pages() {
   dl_iterate_phdr(release, nullptr);
 }
 
-Status serve(const replica::Settings& settings, const std::vector<std::string>& nodes) {
+Status serve(replica::Settings& settings, const std::vector<std::string>& nodes) {
   say::notice("redraft {} (commit {}), pid {}, is starting as a proxy for {}", replica::kRedraftVersion,
               replica::kRedraftCommit, getpid(), fmt::join(nodes, ", "));
   const auto options = standalone_options(settings, nodes);
@@ -184,7 +207,7 @@ int run_standalone(std::span<const std::string> arguments) {
     return 0;
   }
   std::vector<std::string> warnings;
-  const auto settings = replica::Settings::from_command_line(arguments, warnings);
+  auto settings = replica::Settings::from_command_line(arguments, warnings);
   if (!settings.ok()) return print_error(settings.error());
   const auto nodes = replica::check_proxy_settings(*settings);
   if (!nodes.ok()) return print_error(nodes.error());

@@ -250,6 +250,7 @@ void ClientLayer::reset(Session& session) {
   tracking_.disable(session);
   session.options.notices = Notices::kNone;
   users_.log_out(session);
+  proxied_.logged_in(session);
 }
 
 // ---- Called by the group and its state machine
@@ -257,6 +258,7 @@ void ClientLayer::reset(Session& session) {
 // Updates the state that this node derives from the cluster's settings.
 void ClientLayer::settings_changed() {
   shared_settings_.adopt(state_);
+  group_.ticket_key().adopt(*state_.store());
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {

@@ -276,7 +276,7 @@ class ClientLayer final : public GroupClients {
   // Redis replicas, push messages and proxies
   RedisReplicas redis_replicas_{services_, actions_, closer_, commit_protocol_};
   Events events_{services_, running_, pubsub_, tracking_, closer_, redis_replicas_};
-  ProxiedClients proxied_{services_, commit_protocol_.network(), pubsub_, pushes_, events_, closer_, ready_};
+  ProxiedClients proxied_{services_, commit_protocol_.network(), users_, pubsub_, pushes_, events_, closer_, ready_};
 
   // Checks and error replies
   Redirects redirects_;

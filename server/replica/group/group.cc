@@ -16,6 +16,7 @@
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/shards/map_changes.h"
+#include "server/replica/state/shards/map_records.h"
 #include "server/replica/state/user_changes.h"
 #include "server/replica/version.h"
 
@@ -368,6 +369,17 @@ void Group::follow_wall_clocks() {
                         *offset_ms));
   log(commands::CommandId::kSetSetting, {"0", std::string(store::Store::kWallOffset), std::to_string(*offset_ms)});
   close_batch();
+}
+
+void Group::update_ticket_key() {
+  if (!leading() || !takes_writes() || !supports(Feature::kTicketKey)) return;
+  // An entry of an earlier term may have a key, and the other shards get that of the home shard.
+  if (!seeding_ && state_.applied_term() != raft()->term()) return;
+  const store::ShardState& shard = state_.store()->shards();
+  if (shard.phase == store::ShardState::Phase::kJoining || (shard.several && home_shard(shard) != shard.self)) return;
+  if (std::optional<std::string> record = ticket_key_.take_update(raft()->term().value)) {
+    log(commands::CommandId::kSetSetting, {"0", std::string(kTicketKey), *std::move(record)});
+  }
 }
 
 void Group::update_defaults() {

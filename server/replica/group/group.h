@@ -21,6 +21,7 @@
 #include "server/replica/group/read_rounds.h"
 #include "server/replica/group/replicated_log.h"
 #include "server/replica/group/snapshots.h"
+#include "server/replica/group/ticket_key.h"
 #include "server/replica/host.h"
 #include "server/replica/metrics/timings.h"
 #include "server/replica/peers/peers.h"
@@ -263,6 +264,9 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void forget_clock(std::uint64_t node) { clock_.forget_peer(node); }
   void follow_wall_clocks();
   void update_defaults();
+  // Logs the ticket key when the cluster needs one, and when the leader's secrets have changed.
+  void update_ticket_key();
+  [[nodiscard]] TicketKey& ticket_key() { return ticket_key_; }
 
   [[nodiscard]] const raft::Raft* raft() const { return log_.raft(); }  // null until the cluster is bootstrapped
   [[nodiscard]] StateMachine& state() { return state_; }
@@ -346,6 +350,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   LoggedClock logged_clock_;
   Snapshots snapshots_;
   ArchiveLink archive_link_{reads_, snapshots_};
+  TicketKey ticket_key_{host_, settings_};
   MemoryLimiter memory_{host_, settings_, state_, machine_memory_, *this};
   ConsistencyCheck check_{host_, settings_, peers_, state_, log_};
   PoisonRecovery poison_{host_, peers_, state_, log_};

@@ -74,6 +74,10 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
       !context.actions.all_shards_have(Feature::kSharedSettings)) {
     return "it needs feature level 4 on all shards. Use FT.CONFIG SET";
   }
+  // The secret decides at the start whether the peer port opens, and to whom.
+  if (name == "cluster-secret" && value.empty() != context.actions.settings().values().cluster_secret.empty()) {
+    return "the secret can be replaced at run time, but adding or removing it needs a restart";
+  }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
     return "it cannot be used with several shards";
   }

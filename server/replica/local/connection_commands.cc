@@ -135,12 +135,17 @@ void hello(LocalContext& context) {
 void auth(LocalContext& context) {
   if (context.arguments.size() > 3) return context.reply.error(kSyntaxError);
   const bool with_user = context.arguments.size() == 3;
+  const std::string_view user = with_user ? context.arguments[1] : std::string_view("default");
+  const Session& session = context.session;
+  if (session.proxy.link != nullptr && session.proxy.link->repeated_auth == session.command_number &&
+      session.user == user) {
+    return context.reply.ok();
+  }
   if (!with_user && context.actions.users().default_user().no_password) {
     return context.reply.error(
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
         "configuration is correct?");
   }
-  const std::string_view user = with_user ? context.arguments[1] : std::string_view("default");
   if (!authenticate(context, user, context.arguments.back())) return context.reply.error(kWrongPassword);
   context.reply.ok();
 }

@@ -549,6 +549,7 @@ constexpr auto kSections = std::to_array<Section>({
     {"raft", true, &Info::raft},
     {"nodes", false, &Info::nodes},
     {"proxies", false, &Info::proxies},
+    {"secrets", false, &Info::secrets},
     {"search", false, &Info::search},
     {"shards", false, &Info::shards},
     {"stages", false, &Info::stages},

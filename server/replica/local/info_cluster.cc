@@ -6,6 +6,7 @@
 #include "server/replica/local/info_page.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/settings/shared_setting.h"
 
 // The sections of INFO that Redis does not have, and the section about certificates.
@@ -199,6 +200,18 @@ void Info::stages() {
   for (const std::string_view name : LatencyMonitor::kStages) {
     const Histogram& histogram = *context_.actions.latency().stage(name);
     field(name, "calls=" + std::to_string(histogram.count()) + ",usec=" + std::to_string(histogram.sum()));
+  }
+}
+
+void Info::secrets() {
+  section("Secrets");
+  const auto& set_ms = context_.actions.statistics().secret_set_ms;
+  for (const auto& [name, directive] :
+       {std::pair("cluster_secret", "cluster-secret"), {"proxy_secret", "proxy-secret"}}) {
+    const Secrets secrets = Secrets::of(context_.actions.settings(), directive);
+    const std::uint64_t since_ms = set_ms.contains(directive) ? set_ms.at(directive) : view_.started_monotonic_ms;
+    field(name, "id=" + secret_id(secrets.main) + ",also=" + secret_id(secrets.also) +
+                    ",age_ms=" + std::to_string(view_.monotonic_ms - std::min(since_ms, view_.monotonic_ms)));
   }
 }
 

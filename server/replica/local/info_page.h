@@ -41,6 +41,7 @@ class Info {
   void raft();
   void nodes();
   void proxies();
+  void secrets();
   void search();
   void shards();
   void stages();

@@ -125,6 +125,7 @@ void Node::end_turn() {
   group_.audit();
   group_.follow_wall_clocks();
   group_.update_defaults();
+  group_.update_ticket_key();
   group_.serve_archive();
   group_.close_due_batches();
   // Closing a batch can commit it at once, or end the leadership, so the first step is repeated.

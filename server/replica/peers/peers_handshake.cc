@@ -1,5 +1,4 @@
 #include <fmt/core.h>
-#include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
 #include <algorithm>
@@ -12,14 +11,24 @@
 #include "server/commands/feature_level.h"
 #include "server/replica/peers/peer_frames.h"
 #include "server/replica/peers/peers.h"
+#include "server/replica/settings/secrets.h"
 
 // The handshake of a new link, in which both nodes prove the cluster's secret, and the refusal of a link.
 
 namespace redraft::replica {
 namespace {
 
-bool is_same_proof(const std::string& proof, const std::string& expected) {
-  return proof.size() == expected.size() && CRYPTO_memcmp(proof.data(), expected.data(), expected.size()) == 0;
+constexpr std::size_t kSignatureSize = 32;
+
+// A proof has one signature for each secret that its sender accepts. One common secret is enough.
+bool is_same_proof(std::string_view proof, std::string_view expected) {
+  if (proof.size() != kSignatureSize && proof.size() != 2 * kSignatureSize) return false;
+  for (; !expected.empty(); expected.remove_prefix(kSignatureSize)) {
+    const std::string_view own = expected.substr(0, kSignatureSize);
+    if (is_same_signature(proof.substr(0, kSignatureSize), own) || is_same_signature(proof.substr(kSignatureSize), own))
+      return true;
+  }
+  return false;
 }
 
 }  // namespace
@@ -63,14 +72,18 @@ std::string Peers::proof_of_replacement(const std::string& nonce, const std::str
 }
 
 std::string Peers::sign(const std::string& text) const {
-  const std::string& secret = settings_.values().cluster_secret;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned int size = 0;
-  const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
-  const unsigned char* done =
-      HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()), bytes, text.size(), digest.data(), &size);
-  ensure(done != nullptr, "an HMAC over a short text succeeds");
-  return {reinterpret_cast<const char*>(digest.data()), size};
+  const Secrets secrets = Secrets::of(settings_, "cluster-secret");
+  std::string proof;
+  for (const std::string_view secret : secrets.all()) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    unsigned int size = 0;
+    const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
+    const unsigned char* done =
+        HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()), bytes, text.size(), digest.data(), &size);
+    ensure(done != nullptr && size == kSignatureSize, "an HMAC over a short text succeeds");
+    proof.append(reinterpret_cast<const char*>(digest.data()), size);
+  }
+  return proof;
 }
 
 void Peers::receive_hello(PeerLink& link, std::string_view bytes) {

@@ -17,6 +17,7 @@ constexpr std::uint64_t kProxyMemoryMin = std::uint64_t{32} << 20;
 
 constexpr auto kProxyDirectives = std::to_array<std::string_view>({"nodes",
                                                                    "proxy-secret",
+                                                                   "proxy-secret-also",
                                                                    "port",
                                                                    "bind",
                                                                    "unixsocket",
@@ -44,7 +45,7 @@ bool applies_to_proxy(std::string_view name) {
 }
 
 Status refuse_directives_of_nodes(const Settings& settings) {
-  if (settings.given("cluster-secret")) {
+  if (settings.given("cluster-secret") || settings.given("cluster-secret-also")) {
     return invalid_input("A proxy must not have the cluster-secret, which gives full access. Set proxy-secret instead");
   }
   std::string_view refused;

@@ -196,14 +196,23 @@ Status Settings::check_ratios() const {
   if (has_peers && values_.cluster_secret.empty() && !loopback_only()) {
     return refuse("cluster-secret must be set on all nodes, since the peer port is not bound to loopback only");
   }
-  if (const std::string& proxy_secret = *find("proxy-secret"); !proxy_secret.empty() && !given("nodes")) {
-    if (proxy_secret == values_.cluster_secret) return refuse("proxy-secret must differ from cluster-secret");
-    if (values_.cluster_secret.empty() && !loopback_only()) {
-      return refuse(
-          "proxy-secret needs a cluster-secret, with which the nodes keep proxies from each other's sessions");
+  return check_secrets();
+}
+
+Status Settings::check_secrets() const {
+  for (const std::string name : {"cluster-secret", "proxy-secret"}) {
+    if (find(name)->empty() && !find(name + "-also")->empty()) return invalid_input(name + "-also needs a " + name);
+  }
+  if (find("proxy-secret")->empty() || given("nodes")) return Done{};
+  for (const std::string name : {"proxy-secret", "proxy-secret-also"}) {
+    for (const std::string other : {"cluster-secret", "cluster-secret-also"}) {
+      if (!find(name)->empty() && *find(name) == *find(other))
+        return invalid_input(name + " must differ from " + other);
     }
   }
-  return Done{};
+  if (!values_.cluster_secret.empty() || loopback_only()) return Done{};
+  return invalid_input(
+      "proxy-secret needs a cluster-secret, with which the nodes keep proxies from each other's sessions");
 }
 
 std::optional<InitialMember> parse_join(std::string_view text) {

@@ -69,6 +69,8 @@ class Settings {
 
  private:
   friend class SettingsFile;
+  [[nodiscard]] Status check_secrets() const;
+
   std::unique_ptr<SettingTexts> texts_;
   Values values_;
   std::string config_file_;

@@ -1,7 +1,6 @@
 #include "server/replica/state/password_hash.h"
 
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include <array>
 #include <span>
@@ -32,18 +31,6 @@ std::string requirepass_hash(std::string_view value) {
 
 std::string hashed_requirepass(std::string_view value) {
   return value.empty() ? std::string() : std::string(kHashedRequirepassPrefix) + requirepass_hash(value);
-}
-
-// The peer port signs with the secret itself, so a signature for one port is useless at the other.
-std::string proxy_signature(std::string_view secret, std::string_view text) {
-  const std::string key = "redraft proxy port " + std::string(secret);
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned int size = 0;
-  const auto* const bytes = reinterpret_cast<const unsigned char*>(text.data());
-  const unsigned char* const done =
-      HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), bytes, text.size(), digest.data(), &size);
-  ensure(done != nullptr, "an HMAC of bytes in memory succeeds");
-  return to_hex(std::span(digest.data(), size));
 }
 
 }  // namespace redraft::replica::local

@@ -17,7 +17,4 @@ inline constexpr std::string_view kHashedRequirepassPrefix = "redraft-sha256:";
 // Returns the hashed form of a value of requirepass, which may be hashed already.
 [[nodiscard]] std::string hashed_requirepass(std::string_view value);
 
-// Returns the HMAC of `text` in hex digits, by which a proxy and a node prove that they have this secret.
-[[nodiscard]] std::string proxy_signature(std::string_view secret, std::string_view text);
-
 }  // namespace redraft::replica::local

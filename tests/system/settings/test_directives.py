@@ -277,6 +277,7 @@ ELSEWHERE = {
     "tests/system/disasters/waiting_groups.py": "bootstrap",
     "tests/system/documents/test_index_memory.py": "search-memory-max",
     "tests/system/memory/test_full.py": "data-memory-max",
+    "tests/system/admin/test_rotation.py": "cluster-secret-also proxy-secret-also",
     "tests/system/membership/test_bootstrap.py": "cluster-secret",
     "tests/system/membership/test_moving.py": "cluster-announce-port",
     "tests/system/membership/test_placement.py": "availability-zone leader-priority",

@@ -51,11 +51,12 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 
 }  // namespace
 
-ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, PubSub& pubsub,
-                               Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready)
+ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users,
+                               PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready)
     : group_(services.group),
       now_(services.now),
       sessions_(services.sessions),
+      users_(users),
       pubsub_(pubsub),
       pushes_(pushes),
       events_(events),
@@ -84,6 +85,8 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
   } else if (protocol::parse<protocol::Resume>(arguments)) {
     session.proxy.misrouted = false;
     return reply.ok();
+  } else if (const auto login = protocol::parse<protocol::RestoreLogin>(arguments)) {
+    return restore_login(session, *login, reply);
   } else if (const auto resends = protocol::parse<protocol::AnnounceResends>(arguments)) {
     std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
     ids.clear();
@@ -117,11 +120,11 @@ protocol::WatchCheck ProxiedClients::check_watched(Session& session, const proto
 void ProxiedClients::attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply) {
   ProxyLink link{.client_id = request.client_id, .handshake_us = now_.monotonic_us};
   link.client_uses_tls = request.uses_tls.value_or(false);
-  const auto ticket = [&] { return proofs_.ticket_for(session, "client " + std::to_string(link.client_id)); };
+  const auto subject = [&link] { return "client " + std::to_string(link.client_id); };
   if (link.client_id == 0 || planted::is(planted::Bug::kRequestAfterSessionEnd)) {
     link.client_id = new_client_id();
   } else if (!protocol::is_proxied_id(link.client_id) || sessions_.find_client(link.client_id) != nullptr ||
-             request.ticket.value_or(0) != ticket()) {
+             !proofs_.is_valid_ticket(session, subject(), request.ticket.value_or(0))) {
     return reply.error(text_of(protocol::Refusal::kIdTaken));
   } else {
     link.inherited_index = group_.raft()->last_index().value;
@@ -140,9 +143,27 @@ void ProxiedClients::attach(Session& session, const protocol::AttachClient& requ
       .wall_ms = static_cast<std::uint64_t>(wall_ms),
       .version = session.address().on_link ? protocol::Attached::kWithPositions : protocol::Attached::kWithWatches};
   if (const auto signature = std::move(session.proxy.proof)) attached.credential = *signature;
-  if (session.on_standalone_link()) attached.credential = std::to_string(ticket());
+  if (session.on_standalone_link()) attached.credential = std::to_string(proofs_.ticket_for(session, subject()));
   reply.simple(protocol::to_line(attached));
+  if (link.client_id != request.client_id) logged_in(session);
   if (transferring_) note(session, protocol::note::Transfer{});
+}
+
+void ProxiedClients::logged_in(Session& session) {
+  if (!session.authenticated || !accepts_notes(session)) return;
+  const std::string ticket = proofs_.login_ticket(session, session.user);
+  if (!ticket.empty()) note(session, protocol::note::Login{session.user, ticket});
+}
+
+// As in Redis, a client stays logged in when its password is removed or its user is turned off.
+void ProxiedClients::restore_login(Session& session, const protocol::RestoreLogin& request, resp::Writer& reply) {
+  const std::string ticket = proofs_.login_ticket(session, request.user);
+  if (ticket.empty() || !is_same_signature(request.ticket, ticket) || users_.present().find(request.user) == nullptr) {
+    return reply.error("ERR The login cannot be restored");
+  }
+  users_.log_in(session, request.user);
+  if (request.repeats_auth) session.proxy.link->repeated_auth = session.command_number + 1;
+  reply.ok();
 }
 
 // Handles a handshake without numbers, which asks for no notes.

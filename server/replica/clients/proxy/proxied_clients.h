@@ -15,6 +15,7 @@
 #include "server/replica/clients/proxy/proxied_subscribers.h"
 #include "server/replica/clients/proxy/proxy_proofs.h"
 #include "server/replica/clients/ready_queue.h"
+#include "server/replica/clients/users.h"
 #include "server/replica/session.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/replica/subscribers/pushes.h"
@@ -29,8 +30,8 @@ class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, PubSub& pubsub, Pushes& pushes,
-                 Events& events, Closer& closer, ReadyQueue& ready);
+  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users, PubSub& pubsub,
+                 Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready);
 
   [[nodiscard]] ProxyProofs& proofs() { return proofs_; }
   [[nodiscard]] ProxiedPublishers& publishers() { return publishers_; }
@@ -57,6 +58,7 @@ class ProxiedClients {
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
   // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,
   // together with the `count` of the proxied clients that were blocked.
+  void logged_in(Session& session);
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
   void key_watched(Session& session);  // for a proxy of release 0.4.0, and for a next leader of that release
@@ -79,6 +81,7 @@ class ProxiedClients {
 
  private:
   void attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply);
+  void restore_login(Session& session, const protocol::RestoreLogin& request, resp::Writer& reply);
   void accept_basic_handshake(Session& session, resp::Writer& reply) const;
   static void introduce(Session& session, const std::optional<protocol::SetAddress>& address, resp::Writer& reply);
   void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
@@ -96,6 +99,7 @@ class ProxiedClients {
   Group& group_;
   const Time& now_;
   Sessions& sessions_;
+  Users& users_;
   const PubSub& pubsub_;
   Pushes& pushes_;
   Events& events_;

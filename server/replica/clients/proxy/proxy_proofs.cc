@@ -11,7 +11,7 @@
 #include "base/hex.h"
 #include "base/planted.h"
 #include "server/replica/clients/proxy/cluster_view.h"
-#include "server/replica/state/password_hash.h"
+#include "server/replica/state/shards/catalog.h"
 
 namespace redraft::replica {
 namespace {
@@ -22,6 +22,17 @@ constexpr std::string_view kNotAProxyError =
 
 std::string_view identities_in(const protocol::Proof& proof) {
   return proof.claim.substr(proof.claim.find(' ') + 1);
+}
+
+std::string relayed_text(std::string_view proxy) {
+  return fmt::format("relayed {}", proxy);
+}
+
+std::uint64_t sign_ticket(std::string_view key, std::string_view subject) {
+  const std::string hex = proxy_signature(key, fmt::format("ticket {}", subject));
+  std::uint64_t ticket = 0;
+  std::from_chars(hex.data(), hex.data() + 2 * sizeof(ticket), ticket, 16);
+  return std::max<std::uint64_t>(ticket, 1);
 }
 
 std::optional<std::string_view> signature_for(const Session& session) {
@@ -104,7 +115,7 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     session.proxy.watches = true;
     session.name = "redraft-proxy";
     const std::string_view nonce = handshake->proof.value_or(protocol::Proof{}).claim;
-    reports_.connected(session, nonce.substr(0, nonce.find_first_of("- ")));
+    reports_.connected(session, nonce.substr(0, nonce.find_first_of("- ")), proven_secret_id_);
     confirm_opened(session, protocol::WatchCluster::kName);
     return true;
   }
@@ -129,7 +140,7 @@ void ProxyProofs::accept_link(Session& session, std::string_view purpose, LinkRe
 
 RelayRequest ProxyProofs::plan_relay(const Session& session, std::string_view address) const {
   const ClientAddress& proxy = session.address();
-  const std::string signature = sign_relayed(proxy.peer);
+  const std::string signature = cluster_secrets().sign(relayed_text(proxy.peer));
   return {.address = std::string(address),
           .preface = protocol::encode(protocol::Handshake{proxy.loopback, protocol::Relayed{proxy.peer, signature}}),
           .own_leader = address == view_.leader_address(session) ? group_.raft()->leader().value : 0};
@@ -139,8 +150,7 @@ RelayRequest ProxyProofs::plan_relay(const Session& session, std::string_view ad
 void ProxyProofs::accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local) {
   session.authenticated = false;
   if (!is_local) session.mark_remote();
-  // Hashes are compared, so that the time of the comparison reveals nothing of the signature.
-  if (local::password_hash(relayed.signature) != local::password_hash(sign_relayed(relayed.proxy))) {
+  if (!cluster_secrets().signer_of(relayed_text(relayed.proxy), relayed.signature)) {
     return output_.answer(session, [](resp::Writer& reply) { reply.error(kNotAProxyError); });
   }
   // A loopback address of the relaying node's machine would mislead on another machine.
@@ -149,27 +159,23 @@ void ProxyProofs::accept_relayed(Session& session, const protocol::Relayed& rela
   }
 }
 
-std::string ProxyProofs::sign_relayed(std::string_view proxy) const {
-  return local::proxy_signature(settings_.values().cluster_secret, fmt::format("relayed {}", proxy));
-}
-
 // Returns the error, or replaces the session's challenge by this node's own signature. The proxy signs first, so that a
 // client without the secret gets nothing from which to guess it.
-std::string_view ProxyProofs::check_proof(Session& session, const protocol::Proof& proof) const {
+std::string_view ProxyProofs::check_proof(Session& session, const protocol::Proof& proof) {
   if (session.proxy.proof == nullptr) return kNotAProxyError;
-  const std::string& cluster_secret = settings_.values().cluster_secret;
-  const std::string& secret =
-      is_from_standalone_proxy(identities_in(proof)) ? *settings_.find("proxy-secret") : cluster_secret;
+  const bool is_standalone = is_from_standalone_proxy(identities_in(proof));
+  const Secrets secrets = is_standalone ? Secrets::of(settings_, "proxy-secret") : cluster_secrets();
   // Anyone can sign with an empty secret. Without a cluster-secret, all other nodes are on this machine.
-  if (secret.empty() && (!cluster_secret.empty() || !session.address().loopback))
+  if (secrets.main.empty() && (!settings_.values().cluster_secret.empty() || !session.address().loopback))
     return text_of(protocol::Refusal::kWrongSecret);
-  const auto signature_of = [&](std::string_view signer) {
-    return local::proxy_signature(secret, protocol::text_to_sign(signer, *session.proxy.proof, proof.claim));
+  const auto text_of_signer = [&](std::string_view signer) {
+    return protocol::text_to_sign(signer, *session.proxy.proof, proof.claim);
   };
-  // A challenge allows one attempt, so the time that this comparison takes reveals nothing.
-  if (proof.signature != signature_of("proxy")) return text_of(protocol::Refusal::kWrongSecret);
+  const std::optional<std::string_view> secret = secrets.signer_of(text_of_signer("proxy"), proof.signature);
+  if (!secret) return text_of(protocol::Refusal::kWrongSecret);
   const std::string_view error = check_identities(identities_in(proof));
-  if (error.empty()) *session.proxy.proof = signature_of("node");
+  if (error.empty()) *session.proxy.proof = proxy_signature(*secret, text_of_signer("node"));
+  proven_secret_id_ = secret_id(*secret);
   return error;
 }
 
@@ -194,20 +200,34 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   return {};
 }
 
+// Below feature level 6 there is no ticket key, and the cluster-secret takes its place.
 std::uint64_t ProxyProofs::ticket_for(const Session& session, std::string_view subject) const {
   if (!session.on_standalone_link()) return 0;
-  const std::string hex = local::proxy_signature(settings_.values().cluster_secret, fmt::format("ticket {}", subject));
-  std::uint64_t ticket = 0;
-  std::from_chars(hex.data(), hex.data() + 2 * sizeof(ticket), ticket, 16);
-  return std::max<std::uint64_t>(ticket, 1);
+  const std::string& key = group_.ticket_key().get();
+  const bool all_have_key = !key.empty() && !any_shard_lacks(Feature::kTicketKey);
+  return sign_ticket(all_have_key ? key : settings_.values().cluster_secret, subject);
+}
+
+bool ProxyProofs::is_valid_ticket(const Session& session, std::string_view subject, std::uint64_t ticket) const {
+  if (!session.on_standalone_link()) return ticket == 0;
+  const auto has_signed = [&](std::string_view key) { return sign_ticket(key, subject) == ticket; };
+  if (const std::string& key = group_.ticket_key().get(); !key.empty() && has_signed(key)) return true;
+  const Secrets secrets = cluster_secrets();
+  return std::ranges::any_of(secrets.all(), has_signed);
 }
 
 // A restored group cannot tell what a session of its original has run, so the ticket names the group.
-std::uint64_t ProxyProofs::ticket_for(const Session& session, const store::SessionTable::Key& key) const {
-  if (!session.on_standalone_link()) return 0;
+std::string ProxyProofs::subject_of(const store::SessionTable::Key& key) const {
   std::string group(protocol::Identity::group_in(shard_network_.identity_of(store::kNoShard).text));
   if (planted::is(planted::Bug::kResentAfterRestore)) group.clear();
-  return ticket_for(session, fmt::format("session {} {} {}", group, key.term, key.connection));
+  return fmt::format("session {} {} {}", group, key.term, key.connection);
+}
+
+std::string ProxyProofs::login_ticket(const Session& session, std::string_view user) const {
+  const std::string& key = group_.ticket_key().get();
+  if (key.empty()) return {};
+  const std::uint32_t user_id = home_user_id(*group_.state().store(), user);
+  return proxy_signature(key, fmt::format("login {} {} {}", session.client_id(), user_id, user));
 }
 
 bool ProxyProofs::any_shard_lacks(Feature feature) const {

@@ -11,6 +11,7 @@
 #include "server/proxy_protocol/requests.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/proxy/proxy_reports.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/store/session_table.h"
 
@@ -33,7 +34,11 @@ class ProxyProofs {
   // A standalone proxy gets a ticket with each client id, session and watched key, and must show it to use them again.
   // Any node can check a ticket, and no proxy can make one. The ticket is 0 for the proxy port of a node.
   [[nodiscard]] std::uint64_t ticket_for(const Session& session, std::string_view subject) const;
-  [[nodiscard]] std::uint64_t ticket_for(const Session& session, const store::SessionTable::Key& key) const;
+  [[nodiscard]] bool is_valid_ticket(const Session& session, std::string_view subject, std::uint64_t ticket) const;
+  [[nodiscard]] std::string subject_of(const store::SessionTable::Key& key) const;
+  // Returns the ticket with which this client of any proxy stays logged in at another leader, whatever becomes of the
+  // user's passwords. It is empty while the cluster has no ticket key.
+  [[nodiscard]] std::string login_ticket(const Session& session, std::string_view user) const;
 
   // These serve CLIENT PROXIED VIEW and MISMATCH.
   [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
@@ -42,13 +47,13 @@ class ProxyProofs {
   [[nodiscard]] bool expects_old_proxies() const { return any_shard_lacks(Feature::kProxyProofs); }
 
  private:
-  [[nodiscard]] std::string_view check_proof(Session& session, const protocol::Proof& proof) const;
+  [[nodiscard]] std::string_view check_proof(Session& session, const protocol::Proof& proof);
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
   void confirm_opened(Session& session, std::string_view purpose);
   void accept_link(Session& session, std::string_view purpose, LinkRequest request);
   [[nodiscard]] RelayRequest plan_relay(const Session& session, std::string_view address) const;
   void accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local);
-  [[nodiscard]] std::string sign_relayed(std::string_view proxy) const;
+  [[nodiscard]] Secrets cluster_secrets() const { return Secrets::of(settings_, "cluster-secret"); }
 
   const Settings& settings_;
   Host& host_;
@@ -58,6 +63,7 @@ class ProxyProofs {
   const ShardNetwork& shard_network_;
   ProxyReports& reports_;
   const ClusterView& view_;
+  std::string proven_secret_id_;  // of the last proof that `check_proof` has accepted
 };
 
 }  // namespace redraft::replica

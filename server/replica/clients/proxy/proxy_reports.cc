@@ -30,9 +30,9 @@ std::string printable_prefix(std::string_view text, std::size_t size_max) {
 
 }  // namespace
 
-void ProxyReports::connected(const Session& session, std::string_view id) {
+void ProxyReports::connected(const Session& session, std::string_view id, std::string_view secret_id) {
   const std::string name = printable_prefix(id.substr(0, id.find(',')), kProxyIdMax);
-  proxies_[session.id()] = {fmt::format("id={},host={}", name, host_of_proxy(session))};
+  proxies_[session.id()] = {fmt::format("id={},host={},proven_secret={}", name, host_of_proxy(session), secret_id)};
 }
 
 void ProxyReports::update(const Session& session, std::optional<std::string_view> report) {

@@ -18,7 +18,7 @@ class ProxyReports {
   explicit ProxyReports(const Time& now) : now_(now) {}
 
   // `id` is random, and the same at all nodes for the life of the proxy's process.
-  void connected(const Session& session, std::string_view id);
+  void connected(const Session& session, std::string_view id, std::string_view secret_id);
   // A proxy of release 0.5.0 sends no report.
   void update(const Session& session, std::optional<std::string_view> report);
   void closed(const Session& session) { proxies_.erase(session.id()); }

@@ -61,7 +61,8 @@ bool ProxySessions::is_form(const Session& session, Arguments arguments) {
 bool ProxySessions::serve(Session& session, Arguments arguments) {
   using protocol::parse;
   const auto is_shown = [&](const Key& key, std::optional<std::uint64_t> ticket) {
-    return !session.on_standalone_link() || proxied_.proofs().ticket_for(session, key) == ticket;
+    const ProxyProofs& proofs = proxied_.proofs();
+    return !session.on_standalone_link() || proofs.is_valid_ticket(session, proofs.subject_of(key), ticket.value_or(0));
   };
   if (const auto seen = parse<protocol::Seen>(arguments)) {
     if (session.proxy.session != nullptr) confirm(session, *seen);
@@ -162,7 +163,8 @@ void ProxySessions::begin(Session& session, const protocol::BeginSession& reques
     begun.ticket = 0;
     begun.logs_publish = logs_publish;
   }
-  if (session.on_standalone_link()) begun.ticket = proxied_.proofs().ticket_for(session, key);
+  if (session.on_standalone_link())
+    begun.ticket = proxied_.proofs().ticket_for(session, proxied_.proofs().subject_of(key));
   session.writer().simple(protocol::to_line(begun));
   output_.report(session);
 }

@@ -76,7 +76,7 @@ std::optional<std::vector<Watched>> WatchedKeys::read_description(const Session&
   store::Steps steps(state_.breather());
   for (WatchedWithTicket& one : given) {
     steps.step();
-    if (one.ticket != proxied_.proofs().ticket_for(session, "watch " + store::encode(one.key))) return std::nullopt;
+    if (!proxied_.proofs().is_valid_ticket(session, "watch " + store::encode(one.key), one.ticket)) return std::nullopt;
     keys.push_back(std::move(one.key));
   }
   return keys;

@@ -23,7 +23,7 @@ constexpr std::string_view kCatalogRecord = "catalog";
 constexpr std::string_view kOwnRequester = "0";
 
 std::vector<std::string> shared_record_names() {
-  std::vector<std::string> names{std::string(kReplacedGroups)};
+  std::vector<std::string> names{std::string(kReplacedGroups), std::string(kTicketKey), std::string(kChangeTimes)};
   for (const Directive& directive : all_directives()) names.push_back(shared_setting_name(directive));
   return names;
 }
@@ -165,6 +165,16 @@ std::optional<std::vector<std::string>> Catalog::adopt_users(commands::AclUsers&
 
 void copy_catalog_record(const store::Store& from, store::Store& to) {
   to.shards().records[std::string(kCatalogRecord)] = catalog_record(from);
+}
+
+std::uint32_t home_user_id(const store::Store& store, std::string_view name) {
+  if (store.shards().several && home_shard(store.shards()) != store.shards().self) {
+    for (const auto& [user, id] : store::Decoder(catalog_record(store)).read<AdoptedCatalog>().users) {
+      if (user == name) return id;
+    }
+  }
+  const auto user = store.users().find(name);
+  return user == store.users().end() ? 0 : user->second.id;
 }
 
 bool is_catalog_setting(std::string_view name, std::string_view value) {

@@ -64,6 +64,9 @@ struct Catalog {
 // Copies what `adopt_users` needs to know of the catalog that `from` has adopted last.
 void copy_catalog_record(const store::Store& from, store::Store& to);
 
+// Returns the id of a user in the home shard. A user that is deleted and created again gets another one.
+[[nodiscard]] std::uint32_t home_user_id(const store::Store& store, std::string_view name);
+
 // Returns true if `name` is a directive that belongs to the catalog, and `value` is in its canonical form.
 [[nodiscard]] bool is_catalog_setting(std::string_view name, std::string_view value);
 
