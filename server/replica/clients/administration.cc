@@ -71,4 +71,10 @@ void log_administration(Host& host, const Session& session, const commands::Comm
   }
 }
 
+void log_flush(Host& host, const Session& session, const commands::Command& command, std::string_view verb) {
+  host.log(LogLevel::kNotice,
+           fmt::format("User {} at {} {} {}{}", session.user, session.address().peer, verb, command_name(command.name),
+                       session.name.empty() ? "" : " (client name " + session.name + ")"));
+}
+
 }  // namespace redraft::replica

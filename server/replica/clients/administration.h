@@ -15,4 +15,10 @@ namespace redraft::replica {
 void log_administration(Host& host, const Session& session, const commands::Command& command,
                         std::span<const std::string_view> arguments);
 
+[[nodiscard]] inline bool is_flush(const commands::Command& command) {
+  return command.id == commands::CommandId::kFlushall || command.id == commands::CommandId::kFlushdb;
+}
+// Names the client of such a command in the server log. The Raft log has only the command.
+void log_flush(Host& host, const Session& session, const commands::Command& command, std::string_view verb);
+
 }  // namespace redraft::replica

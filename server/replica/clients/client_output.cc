@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/commands/scripts.h"
+#include "server/replica/clients/administration.h"
 
 namespace redraft::replica {
 
@@ -68,6 +69,7 @@ void ClientOutput::count(Session& session, const Command& command) {
   if (session.traffic.command_accepted()) statistics_.count_pipeline();
   session.last_command = command.name;
   ++statistics_.per_command[static_cast<std::size_t>(command.id)].calls;
+  if (is_flush(command)) log_flush(host_, session, command, "asks for");
 }
 
 bool ClientOutput::may_begin_untimed(const Session& session, const Command& command) const {
@@ -134,6 +136,10 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
 void ClientOutput::executed_inside(std::uint64_t by, const Command& command, Arguments arguments,
                                    std::uint64_t begin_ns, std::string_view reply) {
   const std::uint64_t taken_ns = host_.measure_ns() - begin_ns;
+  if (is_flush(command) && !reply.starts_with('-')) {
+    if (const Session* const caller = sessions_.find(by))
+      log_flush(host_, *caller, command, "has run, in a script or transaction,");
+  }
   if (inner_runs_.count_quickly(command, arguments, taken_ns, reply, now_.wall_ms)) return;
   const Session* const session = sessions_.find(by);
   if (session != nullptr) inner_runs_.add(*session, command, arguments, taken_ns, reply, now_.wall_ms);
