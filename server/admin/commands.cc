@@ -264,14 +264,15 @@ std::span<const Command> all_commands() {
       {"log",
        "Search the commands in an archive or a stopped node's directory",
        "Each line has the log index and the time, which restore accepts. Long arguments are shortened, and passwords "
-       "are hidden. The exit status is 4 if entries are corrupt or missing. A note says if the log's beginning was "
-       "deleted.",
+       "are hidden. The exit status is 4 if entries are corrupt or missing. Notes say where the log begins, and if "
+       "newer entries are not archived yet.",
        {{"PATH", {}, "The archive, the archives of all shards, or the data directory.", kRequired},
         kArchivedCluster,
         {"--from", "TIME", "Only from this time on: RFC 3339 with a zone, or milliseconds since 1970."},
         {"--to", "TIME", "Only up to this time."},
         {"--key", "PATTERN", "Only commands that name a matching key, or may remove any, as FLUSHALL does."},
-        {"--command", "NAMES", "Only these commands, separated by commas."}},
+        {"--command", "NAMES", "Only these commands, separated by commas."},
+        {"--wait", {}, "First wait until the running nodes have archived their present entries."}},
        "log /mnt/archive --key 'order:*' --command del,unlink",
        search_log},
       {"migrate",

@@ -11,6 +11,7 @@
 #include "server/commands/command.h"
 #include "server/commands/glob.h"
 #include "server/commands/letter_case.h"
+#include "server/net/clock.h"
 #include "server/net/disk_threads.h"
 #include "server/tools/log_listing.h"
 #include "server/tools/restore/archived_cluster.h"
@@ -79,6 +80,20 @@ void add_line_json(const tools::LogLine& line, std::uint64_t shard, Json& json) 
   json.name(line.words.empty() ? "remark" : "command").text(line.command_text()).end_object();
 }
 
+// Says that the archive may lack commands that were asked for. Returns the time up to which it has all.
+std::uint64_t note_end_of_archive(const tools::ArchivedNode& node, std::uint64_t shard, std::uint64_t wanted_ms,
+                                  Console& console) {
+  const std::vector<replica::RestorableRange> ranges = node.ranges();
+  const std::uint64_t end_ms = ranges.empty() ? 0 : ranges.back().last_ms;
+  if (end_ms >= wanted_ms) return end_ms;
+  console.note(
+      fmt::format("The archive{} {}. Newer entries are not archived yet. A running node adds them within {} s, "
+                  "and --wait waits for that",
+                  shard == 0 ? "" : fmt::format(" of shard {}", shard),
+                  end_ms == 0 ? "is empty" : "ends at " + format_utc(end_ms), node.interval_ms / 1000));
+  return end_ms;
+}
+
 }  // namespace
 
 Status search_log(const Arguments& arguments, Console& console) {
@@ -101,9 +116,12 @@ Status search_log(const Arguments& arguments, Console& console) {
   const std::string path = arguments.text("PATH");
   console.json().name("entries").begin_array();
   Status listed = Done{};
+  const std::uint64_t wanted_ms = std::min(filter->to_ms, net::read_clocks().wall_ms);
+  std::optional<std::uint64_t> archived_ms;
   if (files->exists(path + "/wal")) {
     listed = tools::list_directory(*files, path, show);
   } else {
+    if (arguments.has("--wait")) tools::wait_until_archived(*files, {path}, wanted_ms);
     const auto cluster =
         tools::ArchivedCluster::find(*files, {.paths = {path}, .cluster = arguments.text("--cluster")});
     if (!cluster) listed = cluster.error();
@@ -113,9 +131,12 @@ Status search_log(const Arguments& arguments, Console& console) {
       const Result<const tools::ArchivedNode*> node = cluster->folder_for(*files, number, {});
       const Status searched = node ? tools::list_archive(*files, (*node)->path(), show) : node.error();
       if (listed) listed = searched;
+      const std::uint64_t end_ms = node ? note_end_of_archive(**node, shard, wanted_ms, console) : 0;
+      archived_ms = std::min(archived_ms.value_or(end_ms), end_ms);
     }
   }
   console.json().end_array();
+  if (archived_ms) console.json().name("archived_until_ms").number(*archived_ms);
   if (!listed) console.set_exit_status(static_cast<int>(net::status_of_start(listed.error())));
   return listed;
 }

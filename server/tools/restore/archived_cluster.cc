@@ -23,7 +23,7 @@ using ArchivesByCluster = std::map<std::string, ArchivesByShard>;
 
 // Waits until the archive covers `time_ms`, if that time has already passed. A running node extends its archive once
 // per interval, even while the cluster is idle. If the archive still ends too early, the restore reports the error.
-void wait_until_archived(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
+void wait_for_folder(FileSystem& files, const std::string& folder, std::uint64_t time_ms) {
   constexpr std::uint64_t kSlack_ms = 3000;
   for (bool first = true;; first = false) {
     const Result<replica::ArchiveManifest> manifest = replica::ArchiveManifest::read(files, folder);
@@ -175,7 +175,7 @@ Result<ArchivedCluster> ArchivedCluster::find(FileSystem& files, const SourceOpt
   std::vector<ArchivedNode*> identified;
   std::vector<ArchivedNode*> unknown;
   for (const std::string& folder : *folders) {
-    if (options.target.time_ms) wait_until_archived(files, folder, *options.target.time_ms);
+    if (options.target.time_ms) wait_for_folder(files, folder, *options.target.time_ms);
     Result<ArchivedNode> surveyed = ArchivedNode::survey(files, folder);
     if (!surveyed) return surveyed.error();
     ArchivedNode& node = *cluster.nodes.emplace_back(std::make_unique<ArchivedNode>(std::move(*surveyed)));
@@ -244,6 +244,12 @@ Result<const ArchivedNode*> ArchivedCluster::folder_for(FileSystem& files, store
   if (current.size() == 1 || chosen->contents.legacy.empty() || !chosen->contents.logs.empty()) return chosen;
   const ArchivedNode* const furthest = furthest_when_read(files, current, target);
   return furthest != nullptr ? furthest : chosen;
+}
+
+void wait_until_archived(FileSystem& files, const std::vector<std::string>& paths, std::uint64_t time_ms) {
+  const Result<std::vector<std::string>> folders = find_archive_folders(files, paths);
+  if (!folders) return;  // whoever reads the archives reports that
+  for (const std::string& folder : *folders) wait_for_folder(files, folder, time_ms);
 }
 
 Result<std::string> find_archive_to_list(FileSystem& files, const std::string& path) {

@@ -31,6 +31,9 @@ struct ArchivedCluster {
                                                        const replica::RestoreTarget& target) const;
 };
 
+// Waits until the running nodes that archive below `paths` have archived this time, unless it is in the future.
+void wait_until_archived(FileSystem& files, const std::vector<std::string>& paths, std::uint64_t time_ms);
+
 // Returns the folder in `path` that has the newest log of one group.
 [[nodiscard]] Result<std::string> find_archive_to_list(FileSystem& files, const std::string& path);
 
