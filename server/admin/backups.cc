@@ -16,7 +16,6 @@
 #include "server/tools/restore/drill.h"
 #include "server/tools/restore/restore_tool.h"
 #include "server/tools/transfer/exporter.h"
-#include "server/tools/transfer/importer.h"
 
 namespace redraft::admin {
 namespace {
@@ -38,26 +37,14 @@ void add_restored_point(const tools::RestoreSummary& summary, Json& json) {
   json.name("time_ms").number(summary.point.clock_ms).name("committed").boolean(summary.point.certain);
 }
 
-// A transfer tolerates long pauses, so this checks first that the node answers within the time for a query.
+}  // namespace
+
 Result<Endpoint> answering_node(const Arguments& arguments) {
   Result<Endpoint> node = endpoint_of_node(arguments);
   Result<Client> client = node ? Client::open(*node) : node.error();
   if (const auto replies = client ? client->call_all({{"PING"}}) : client.error(); !replies) return replies.error();
   return node;
 }
-
-// A user who may not run INFO is asked too, and so is one whose node knows the keys of only one shard.
-Status confirm_import(const Endpoint& node, Console& console) {
-  Result<Client> client = Client::open(node);
-  if (!client) return client.error();
-  if (const Result<http::Info> cluster = client->info("cluster"); cluster && cluster->number("cluster_shards") > 1) {
-    return console.confirm("The import replaces keys and function libraries of the same name, on all shards.");
-  }
-  if (const Result<http::Info> keyspace = client->info("keyspace"); keyspace && keyspace->empty()) return Done{};
-  return console.confirm("The cluster is not empty. The import replaces keys and function libraries of the same name.");
-}
-
-}  // namespace
 
 Status take_backup(const Arguments& arguments, Console& console) {
   const std::string path = arguments.text("FILE");
@@ -111,21 +98,6 @@ Status export_data(const Arguments& arguments, Console& console) {
   console.json().name("bytes").number(summary->bytes);
   if (summary->shards > 1) console.json().name("shards").number(summary->shards);
   return Done{};
-}
-
-Status import_data(const Arguments& arguments, Console& console) {
-  const Result<Endpoint> node = answering_node(arguments);
-  if (Status confirmed = node ? confirm_import(*node, console) : node.error(); !confirmed) return confirmed;
-  tools::Importer importer(
-      {arguments.list("FILE"), *node, console.progress_bar("Importing"), arguments.has("--partial")});
-  Status imported = importer.import();
-  const tools::Importer::Counts counts = importer.counts();
-  console.print(fmt::format("Imported {} keys and {} function libraries", counts.keys, counts.libraries));
-  if (counts.index_commands != 0) console.print(fmt::format("Imported {} index definitions", counts.index_commands));
-  console.json().name("keys").number(counts.keys).name("libraries").number(counts.libraries);
-  console.json().name("refused").number(counts.refused).name("skipped").number(counts.skipped);
-  if (!imported || counts.refused + counts.skipped == 0) return imported;
-  return refusal(fmt::format("The import is incomplete: {} refused, {} skipped", counts.refused, counts.skipped));
 }
 
 Result<tools::SourceOptions> source_options(const Arguments& arguments, std::string_view paths, Console& console) {

@@ -12,6 +12,10 @@ constexpr Parameter kShard{
     "The shard. The default is that of a node that is named by its address, or else that of the node that is asked.",
     kNumber};
 constexpr Parameter kArchivedCluster{"--cluster", "ID", "The cluster to choose if the archives belong to several."};
+constexpr Parameter kToIndex{"--to-index", "INDEX",
+                             "The state of archives after this log entry; with shards, SHARD:INDEX."};
+constexpr Parameter kToTime{"--to-time", "TIME",
+                            "The state of archives at this time: RFC 3339 with a zone, or milliseconds since 1970."};
 constexpr Parameter kOutput{"FILE", {}, "The file to write, or - for standard output.", kRequired};
 constexpr Parameter kAllowStale{"--allow-stale", {}, "Accept data that the node cannot confirm to be up to date."};
 constexpr Parameter kSingleShard{"--single-shard", {}, "With several shards, take only the shard of this node."};
@@ -178,7 +182,7 @@ std::span<const Command> all_commands() {
         {"--dir", "DIR", "Instead of --nodes: the data directory to create for the shard's first node."},
         {"--node-id", "ID", "The id of that node. The default is 1.", kNumber},
         {"--to-index", "INDEX", "Restore an archive to the state after this entry of the shard's log."},
-        {"--to-time", "TIME", "Restore an archive to this time: RFC 3339 with a zone, or milliseconds since 1970."},
+        kToTime,
         kArchivedCluster},
        "-h 10.0.0.1 shard restore 2 /mnt/backup/monday --nodes 10.0.0.4:6379",
        restore_shard},
@@ -211,8 +215,8 @@ std::span<const Command> all_commands() {
         {"--dir", "DIR", "The data directory to create."},
         {"--shard", "N", "Restore only this shard into DIR. Without it, each shard gets DIR/shard-N."},
         kArchivedCluster,
-        {"--to-index", "INDEX", "Restore archives to the state after this log entry; with shards, SHARD:INDEX."},
-        {"--to-time", "TIME", "Restore an archive to this time: RFC 3339 with a zone, or milliseconds since 1970."},
+        kToIndex,
+        kToTime,
         {"--node-id", "ID", "The id of the restored node. The default is 1."}},
        "restore /mnt/backup/monday --nodes 10.0.0.1:6379",
        restore_backup},
@@ -239,17 +243,24 @@ std::span<const Command> all_commands() {
        "export dump.rdb",
        export_data},
       {"import",
-       "Load an RDB or append-only file into a running cluster",
-       "Replaces keys that already exist. The exit status is 0 only if nothing was left out: no key was skipped, "
+       "Load keys from Redis's files, a backup or an archive into a running cluster",
+       "Asks before it replaces keys. The exit status is 0 only if nothing was left out: no key was unreadable, "
        "refused or evicted. The dumps of a Redis Cluster are refused before anything is changed if one is missing, or "
-       "if two differing ones are of the same master.",
+       "if two differing ones are of the same master. Function libraries come only with a plain import of Redis's "
+       "files.",
        {{"FILE",
          {},
-         "An RDB file, an append-only file or its directory, optionally compressed with gzip. For a Redis Cluster, one "
-         "for each master.",
+         "An RDB file, an append-only file or its directory, optionally compressed with gzip, and one for each master "
+         "of a Redis Cluster. Or a backup, or the archives of all shards.",
          kOneOrMore},
+        {"--match", "PATTERN", "Only the keys that match, in all databases."},
+        kToIndex,
+        kToTime,
+        kArchivedCluster,
+        {"--skip-existing", {}, "Keep the keys that the cluster has."},
+        {"--dry-run", {}, "Only tell which keys are missing and which exist."},
         {"--partial", {}, "Import the files even if they are not those of a whole Redis Cluster."}},
-       "import dump.rdb",
+       "import /mnt/backup --to-index 1842 --match 'order:*'",
        import_data},
       {"recover",
        "Rebuild a group from a survivor after quorum is lost for good",

@@ -10,7 +10,8 @@ Handler list_members, add_member, remove_members, promote_members, demote_member
 Handler list_shards, add_shard, remove_shard, rebalance_shards;
 Handler restore_shard;
 Handler check_sharding;
-Handler take_backup, restore_backup, verify_backup, export_data, import_data, recover_cluster;
+Handler take_backup, restore_backup, verify_backup, export_data, recover_cluster;
+Handler import_data;
 Handler bootstrap_groups;
 Handler search_log;
 Handler migrate;

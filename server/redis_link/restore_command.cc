@@ -24,7 +24,7 @@ std::string dump_payload(const RdbItem& item) {
   return payload;
 }
 
-std::string restore_command(const RdbItem& item) {
+std::string restore_command(const RdbItem& item, bool replaces_key) {
   if (item.kind == RdbItem::Kind::kIndex) return item.command;
   if (item.kind == RdbItem::Kind::kFunctions) {
     return resp::encode_request({"FUNCTION", "LOAD", "REPLACE", RdbItem::text(item.value)});
@@ -32,7 +32,9 @@ std::string restore_command(const RdbItem& item) {
   const std::string key = RdbItem::text(item.key);
   const std::string payload = dump_payload(item);
   const std::string expiry_time = std::to_string(item.deadline_ms);
-  std::vector<std::string_view> words{"RESTORE", key, expiry_time, payload, "REPLACE", "ABSTTL"};
+  std::vector<std::string_view> words{"RESTORE", key, expiry_time, payload};
+  if (replaces_key) words.emplace_back("REPLACE");
+  words.emplace_back("ABSTTL");
   const std::string usage = std::to_string(item.idle_seconds >= 0 ? item.idle_seconds : item.frequency);
   if (item.idle_seconds >= 0 || item.frequency >= 0) {
     words.push_back(item.idle_seconds >= 0 ? "IDLETIME" : "FREQ");

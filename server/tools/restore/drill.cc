@@ -17,12 +17,14 @@
 #include <sstream>
 #include <system_error>
 
+#include "base/format_utc.h"
 #include "base/unique_fd.h"
 #include "server/client/blocking_client.h"
 #include "server/client/wait.h"
 #include "server/http/info.h"
 #include "server/http/units.h"
 #include "server/replica/settings/settings_file.h"
+#include "server/tools/transfer/exporter.h"
 
 namespace redraft::tools {
 namespace {
@@ -44,8 +46,8 @@ Result<std::string> free_loopback_port() {
   return std::to_string(ntohs(address.sin_port));
 }
 
-// A node that serves no client. It is observed through its HTTP port, which needs none of the backup's passwords and
-// shows no keys or values.
+// A node whose only address for clients is a socket in a private directory. It is observed through its HTTP port,
+// which shows no keys or values.
 class DrillNode {
  public:
   explicit DrillNode(std::string directory) : directory_(std::move(directory)) {}
@@ -89,6 +91,14 @@ class DrillNode {
       }
       return get("/readyz/read") ? Status(Done{}) : client::not_yet("The restored node is loading its data");
     });
+  }
+
+  // Writes the node's keys as an RDB file.
+  Status export_to(const std::string& path, Progress progress) const {
+    const client::ServerAddress socket{fmt::format("/proc/{}/cwd/socket", pid_), ""};
+    const auto exported =
+        export_rdb({}, {socket, path, {}, /*allow_stale=*/false, std::move(progress), /*single_shard=*/true});
+    return exported ? Status(Done{}) : exported.error();
   }
 
   // Returns the response if its status is 200.
@@ -137,38 +147,63 @@ void report_keys(const KeyCounts& counts, std::string_view subject, Console& con
   console.print(fmt::format("{} {}", subject, http::count_text(static_cast<double>(total), "key", "keys")));
 }
 
-Status count_restored_keys(const std::string& directory, KeyCounts& counts, Console& console) {
-  console.progress_bar("Loading")(0, 0);
-  DrillNode node(directory);
-  Status loaded = node.start();
-  if (loaded) loaded = node.wait_until_loaded();
-  const Result<std::string> metrics = loaded ? node.get("/metrics") : loaded.error();
-  return metrics ? add_key_counts(*metrics, counts) : metrics.error();
-}
+using ShardVisitor = std::function<Status(DrillNode&, const RestoreSummary&, bool is_only_shard)>;
 
 // Several shards are loaded one after the other, so that the machine needs memory and disk space for only one.
-Status restore_and_count(RestoreSource& source, const std::string& directory, Console& console) {
+Status visit_shards(RestoreSource& source, const std::string& directory, Console& console, const ShardVisitor& visit) {
   const std::uint32_t lone = source.lone_shard();
   const Result<RestorePlan> plan = lone != 0 ? RestorePlan{0, {{lone}}} : source.plan();
   if (!plan) return Error{plan.error().code, "Restore failed: " + plan.error().message};
-  const RestoreDestination to{directory + "/data"};
-  KeyCounts counts;
+  const RestoreDestination to{.directory = directory + "/data", .needs_no_login = true};
   for (const RestorePlan::Shard& shard : plan->shards) {
     const auto restored = lone != 0 ? source.restore_alone(lone, to) : source.restore(shard.number, to);
     if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
-    if (plan->shards.size() == 1) {
-      console.json().name("index").number(restored->point.index.value).name("time_ms").number(restored->point.clock_ms);
-    }
-    if (Status counted = count_restored_keys(directory, counts, console); !counted) return counted;
+    console.progress_bar("Loading")(0, 0);
+    std::optional<DrillNode> node(directory);
+    Status visited = node->start();
+    if (visited) visited = node->wait_until_loaded();
+    if (visited) visited = visit(*node, *restored, plan->shards.size() == 1);
+    if (!visited) return visited;
+    node.reset();
     std::error_code error;
     std::filesystem::remove_all(to.directory, error);
     if (error) return refusal(fmt::format("Cannot remove {}: {}", to.directory, error.message()));
   }
-  report_keys(counts, plan->shards.size() == 1 ? "The restored node has" : "The restored nodes have", console);
   return Done{};
 }
 
+Status restore_and_count(RestoreSource& source, const std::string& directory, Console& console) {
+  KeyCounts counts;
+  bool has_one_shard = false;
+  const auto count = [&](DrillNode& node, const RestoreSummary& restored, bool is_only_shard) {
+    has_one_shard = is_only_shard;
+    if (is_only_shard) {
+      console.json().name("index").number(restored.point.index.value).name("time_ms").number(restored.point.clock_ms);
+    }
+    const Result<std::string> metrics = node.get("/metrics");
+    return metrics ? add_key_counts(*metrics, counts) : metrics.error();
+  };
+  Status counted = visit_shards(source, directory, console, count);
+  if (counted) report_keys(counts, has_one_shard ? "The restored node has" : "The restored nodes have", console);
+  return counted;
+}
+
 }  // namespace
+
+Result<std::vector<std::string>> convert_to_rdb(RestoreSource& source, const std::string& directory, Console& console) {
+  if (const std::uint32_t lone = source.lone_shard(); lone != 0) {
+    console.note(fmt::format("Warning: the source has only shard {} of its cluster", lone));
+  }
+  std::vector<std::string> files;
+  const auto convert = [&](DrillNode& node, const RestoreSummary& restored, bool) {
+    console.print(fmt::format("Reading the state of {}, after the log index {}", format_utc(restored.point.clock_ms),
+                              restored.point.index.value));
+    return node.export_to(files.emplace_back(fmt::format("{}/{}.rdb", directory, files.size())),
+                          console.progress_bar("Reading keys"));
+  };
+  if (const Status converted = visit_shards(source, directory, console, convert); !converted) return converted.error();
+  return files;
+}
 
 Status run_drill(RestoreSource& source, Console& console) {
   client::defer_interruptions();

@@ -109,6 +109,13 @@ Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
       .add(commands::CommandId::kSetSetting, std::vector<std::string_view>(words.begin(), words.end()));
 }
 
+Status open_default_user(replica::NewCluster& group, std::uint64_t clock_ms) {
+  if (group.feature_level() == 0) return Done{};  // an empty log has no users
+  return EpilogueWriter(group, {.feature_level = group.feature_level(), .clock_ms = clock_ms})
+      .add(commands::CommandId::kChangeUsers,
+           std::vector<std::string_view>{"0", "setuser", "default", "reset", "on", "nopass", "~*", "+@all"});
+}
+
 }  // namespace
 
 Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to, const GroupSource& source,
@@ -124,6 +131,7 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
   Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
   if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);
   if (added) added = add_own_settings(**group, point->clock_ms);
+  if (added && to.needs_no_login) added = open_default_user(**group, point->clock_ms);
   const Result<std::string> id = added ? (*group)->finish() : added.error();
   if (!id) return id.error();
   ensure(*id != source.group, "a restored group has a new id, so the nodes of its source refuse it");

@@ -53,6 +53,7 @@ struct RestoreDestination {
   raft::NodeId node{1};
   // For the copy of a shard that is to reattach itself. The marks are durable before a node can start on the directory.
   std::optional<replica::CopyMarks> marks = {};
+  bool needs_no_login = false;  // for a temporary copy that only the tool can reach
 };
 
 // One shard as `restore_alone` restores it.

@@ -8,6 +8,8 @@
 
 #include "base/check.h"
 #include "resp/number.h"
+#include "resp/request.h"
+#include "server/commands/glob.h"
 #include "server/redis_link/open_items.h"
 #include "server/redis_link/restore_command.h"
 #include "server/tools/tool_options.h"
@@ -63,7 +65,7 @@ Error retry_if_full(const Error& error) {
 Status Importer::import() {
   const Result<redis_link::ImportInput> input = redis_link::open_all_items(options_.paths);
   if (!input) return Error{input.error().code, "Nothing was imported: " + input.error().message};
-  const std::string& problem = input->coverage.problem;
+  const std::string problem = options_.is_own_data ? "" : input->coverage.problem;
   if (!problem.empty() && !options_.partial) {
     return Error{
         ErrorCode::kInvalid,
@@ -72,12 +74,14 @@ Status Importer::import() {
             problem)};
   }
   if (!problem.empty()) std::fprintf(stderr, "The import is partial: %s\n", problem.c_str());
-  for (const std::string& note : input->coverage.notes) std::fprintf(stderr, "%s\n", note.c_str());
+  for (const std::string& note : input->coverage.notes) {
+    if (!options_.is_own_data) std::fprintf(stderr, "%s\n", note.c_str());
+  }
   Items& items = *input->items;
   last_shown_ = std::chrono::steady_clock::now();
   Status loaded = retry([&] { return check_server(items); });
   if (loaded) loaded = load(items);
-  if (loaded) loaded = retry([&] { return check_evictions(); });
+  if (loaded && options_.action != Action::kSurvey) loaded = retry([&] { return check_evictions(); });
   show_progress(loaded ? items.size() : items.position(), items.size(), true);
   return loaded ? loaded : Error{loaded.error().code, "Import failed: " + loaded.error().message};
 }
@@ -138,7 +142,8 @@ Status Importer::check_server(const Items& items) {
   for (const http::Info& info : *infos) {
     evicted_before_[std::string(info.text("master_replid"))] = info.number("evicted_keys");
   }
-  return check_free_space(*infos, items.bytes());
+  if (options_.action == Action::kSurvey) return Done{};
+  return check_free_space(*infos, options_.bytes.value_or(items.bytes()));
 }
 
 // Fails if the server has evicted keys during the import. Under an eviction policy every RESTORE succeeds, but may
@@ -166,7 +171,8 @@ Status Importer::load(Items& items) {
     if (!done) return done;
     show_progress(items.position(), items.size(), false);
   }
-  ensure(bytes_ == 0 && counts_.keys + counts_.libraries + counts_.index_commands + counts_.refused == added_,
+  ensure(bytes_ == 0 &&
+             counts_.keys + counts_.libraries + counts_.index_commands + counts_.refused + counts_.existing == added_,
          "every request was answered exactly once");
   return Done{};
 }
@@ -183,8 +189,16 @@ Status Importer::read_piece(Items& items) {
 
 void Importer::add(const RdbItem& item) {
   const std::string name = item.kind == RdbItem::Kind::kFunctions ? "(function library)" : RdbItem::text(item.key);
+  const bool is_key = item.kind == RdbItem::Kind::kKey || item.kind == RdbItem::Kind::kLeftOut;
+  store::Steps steps(nullptr);
+  if (options_.pattern != "*" && !(is_key && commands::glob_matches(options_.pattern, name, steps))) return;
+  if (item.kind == RdbItem::Kind::kFunctions && options_.keeps_functions) return;
   if (item.kind == RdbItem::Kind::kLeftOut) return leave_out(name, item.reason);
-  std::string bytes = redis_link::restore_command(item);
+  const bool is_survey = options_.action == Action::kSurvey;
+  if (is_survey && !is_key) return;
+  counts_.bytes += item.value.size();
+  std::string bytes = is_survey ? resp::encode_request({"EXISTS", name})
+                                : redis_link::restore_command(item, options_.action == Action::kReplace);
   if (bytes.size() > request_max_) {
     return leave_out(
         name, fmt::format("the value is too large: raise proto-max-bulk-len and client-query-buffer-limit to {}mb",
@@ -264,6 +278,7 @@ Status Importer::receive_replies(const Share& share) {
     if (!share.leader->connected()) break;
     if (!reply && !outcome) continue;
     if (!reply) request->refusal = reply.error().message;
+    request->exists = reply ? reply->integer == 1 : request->refusal.find("BUSYKEY") != std::string::npos;
     --request->replies_missing;
   }
   return outcome;
@@ -271,7 +286,10 @@ Status Importer::receive_replies(const Share& share) {
 
 void Importer::count_reply(const Request& request) {
   const bool is_index = request.kind == RdbItem::Kind::kIndex;
-  if (is_index && is_already_defined(request.refusal)) {
+  if (options_.surveyed && request.refusal.empty()) options_.surveyed(request.db, request.name, request.exists);
+  if (request.exists && request.kind == RdbItem::Kind::kKey) {
+    ++counts_.existing;
+  } else if (is_index && is_already_defined(request.refusal)) {
     std::fprintf(stderr, "Kept the server's definition of the index '%s': %s\n", request.name.c_str(),
                  request.refusal.c_str());
     ++counts_.index_commands;

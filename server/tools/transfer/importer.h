@@ -25,11 +25,23 @@ namespace redraft::tools {
 // its progress to standard output once a second.
 class Importer {
  public:
+  enum class Action : std::uint8_t {
+    kReplace,
+    kKeepExisting,
+    kSurvey,  // only asks which of the keys exist
+  };
   struct Options {
     std::vector<std::string> paths;
-    client::Endpoint server;  // its change_timeout says how long to retry without progress
-    Progress progress = {};   // if set, it replaces the lines on standard output
-    bool partial = false;     // the files need not be those of a whole Redis Cluster
+    client::Endpoint server;    // its change_timeout says how long to retry without progress
+    Progress progress = {};     // if set, it replaces the lines on standard output
+    bool partial = false;       // the files need not be those of a whole Redis Cluster
+    bool is_own_data = false;   // the files were made from a backup or an archive
+    std::string pattern = "*";  // of the keys; any other one leaves out function libraries and indexes
+    Action action = Action::kReplace;
+    bool keeps_functions = false;             // leaves out the function libraries
+    std::optional<std::uint64_t> bytes = {};  // of the matching keys, if a survey has measured them
+    // Called for each key of a survey.
+    std::function<void(std::uint64_t db, const std::string& key, bool exists)> surveyed = {};
   };
   struct Counts {
     std::uint64_t keys = 0;
@@ -37,6 +49,8 @@ class Importer {
     std::uint64_t refused = 0;
     std::uint64_t skipped = 0;
     std::uint64_t index_commands = 0;
+    std::uint64_t existing = 0;  // keys that were kept, or that a survey has found; `keys` has the others
+    std::uint64_t bytes = 0;     // of the matching values
   };
   explicit Importer(Options options) : options_(std::move(options)), router_(options_.server) {}
 
@@ -52,6 +66,7 @@ class Importer {
     std::string bytes;
     std::size_t replies_missing = 1;  // in the current round
     std::string refusal = {};         // the error reply in the current round
+    bool exists = false;
   };
   // One shard's part of a round.
   struct Share {
