@@ -19,13 +19,14 @@ install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/SECURITY.md 
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${docs} COMPONENT program)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/examples DESTINATION ${docs} USE_SOURCE_PERMISSIONS COMPONENT program
         PATTERN __pycache__ EXCLUDE)
-install(FILES redraft.conf DESTINATION ${docs} COMPONENT program)
+install(FILES redraft.conf redraft-proxy.conf DESTINATION ${docs} COMPONENT program)
 
-# System files are only in the package. They go to Debian's standard paths, regardless of the prefix.
+# The package's system files go to Debian's standard paths, regardless of the prefix. The tarball has only the units.
 function(install_unit name mode instance of_instance options)
   configure_file(redraft-server.service.in ${name} @ONLY)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name} DESTINATION /usr/lib/systemd/system
           COMPONENT system EXCLUDE_FROM_ALL)
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name} DESTINATION lib/systemd/system COMPONENT units EXCLUDE_FROM_ALL)
 endfunction()
 install_unit(redraft-server.service "" "" "" "")
 install_unit(redraft-proxy.service "proxy " "-proxy" ": the proxy for the applications of this machine" "")

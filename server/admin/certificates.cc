@@ -1,3 +1,5 @@
+#include "server/admin/certificates.h"
+
 #include <arpa/inet.h>
 #include <fmt/core.h>
 #include <openssl/pem.h>
@@ -21,6 +23,7 @@ using Owned = std::unique_ptr<Object, net::tls::FreeBy<kFree>>;
 using Bio = Owned<BIO, BIO_free>;
 
 constexpr int kAuthorityDays = 3650;
+constexpr int kCertificateDays = 365;
 constexpr long kClockSkew_s = 3600;
 
 struct KeyPair {
@@ -143,13 +146,25 @@ Result<KeyPair> load_authority(const std::string& stem) {
 
 }  // namespace
 
+Status write_certificate(const std::string& authority, const std::string& names, const std::string& stem) {
+  const Result<Subject> subject = Subject::parse(names);
+  if (!subject) return subject.error();
+  if (!posix_file_system()->exists(authority + ".crt")) {
+    const Result<KeyPair> created = issue({"redraft CA", {}}, kAuthorityDays, nullptr);
+    if (Status saved = created ? save(authority, *created) : created.error(); !saved) return saved;
+  }
+  const Result<KeyPair> signer = load_authority(authority);
+  const Result<KeyPair> pair = signer ? issue(*subject, kCertificateDays, &*signer) : signer.error();
+  return pair ? save(stem, *pair) : pair.error();
+}
+
 Status create_certificates(const Arguments& arguments, Console& console) {
   const std::unique_ptr<FileSystem> files = posix_file_system();
   const std::string directory = arguments.text("--dir", ".");
   const auto exists = [&](const std::string& name) {
     return files->exists(directory + "/" + name + ".key") || files->exists(directory + "/" + name + ".crt");
   };
-  auto days = static_cast<int>(arguments.number("--days", 365));
+  auto days = static_cast<int>(arguments.number("--days", kCertificateDays));
   if (days == 0) return console.usage_error("--days must be at least 1");
   std::vector<Subject> subjects;
   std::string replaced_names;

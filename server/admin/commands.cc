@@ -64,6 +64,27 @@ std::span<const Command> all_commands() {
        {},
        "-h 10.0.0.1 status",
        show_status},
+      {"init",
+       "Write the configuration, secrets and certificates of a new cluster",
+       "DIR gets a folder for each machine and one for the proxies, which `install` puts in place. The script "
+       "DIR/admin runs this program with the cluster's address and credentials. Nothing is overwritten. Keep DIR "
+       "private: it has the secrets and the CA's key, with which --join and --meet add machines later.",
+       {{"ADDRESS", {}, "HOST or HOST:PORT of each machine. The default port is 6379.", kOneOrMore},
+        {"--dir", "DIR", "Where the files go. The default is redraft-setup."},
+        {"--archive-dir", "PATH", "The directory on the machines in which the nodes archive a week of writes."},
+        {"--proxy-port", "PORT", "The port of the proxies. The default is 6379.", kNumber},
+        {"--join", "HOST:PORT", "Write the files of further members for the group of this node."},
+        {"--meet", "HOST:PORT", "Write the files of a further shard for the cluster of this node."}},
+       "init 10.0.0.1 10.0.0.2 10.0.0.3",
+       write_setup},
+      {"install",
+       "Put a machine's folder from `init` in place, and start its service",
+       "Run it as root. The files go to /etc/redraft and belong to the user redraft. It asks before it replaces other "
+       "files than the package's samples, and keeps those as NAME.previous. It lets the service write to archive-dir.",
+       {{"FOLDER", {}, "The folder, or - for a tar archive of its content on standard input.", kRequired},
+        {"--no-start", {}, "Do not enable and start the service."}},
+       "install redraft-setup/10.0.0.1",
+       install_setup},
       {"bootstrap",
        "Make new groups that wait with 'bootstrap no' an empty cluster",
        "Leaves groups that have a cluster as they are, and waits until all groups are complete. Refuses a group at the "
@@ -318,8 +339,8 @@ std::span<const Command> all_commands() {
        "Validate a configuration file without starting a node or proxy",
        "Also reads the files that it names: included files, the ACL file and certificates. Valid means that a node "
        "accepts the directives, or a proxy if the file has `nodes`. Addresses and directories that this machine lacks "
-       "are warnings. The data directory, "
-       "permissions and ports that are in use are not checked.",
+       "are warnings. Root checks a file of the user redraft with that user's permissions. The data directory and "
+       "ports that are in use are not checked.",
        {{"FILE", {}, "The configuration file.", kRequired}},
        "config check /etc/redraft/redraft.conf",
        check_configuration},

@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <filesystem>
@@ -7,6 +8,7 @@
 #include <sstream>
 
 #include "server/admin/handlers.h"
+#include "server/admin/service_user.h"
 #include "server/net/listen_address.h"
 #include "server/net/tls/directives.h"
 #include "server/replica/clients/command_names.h"
@@ -111,6 +113,10 @@ Status check_settings(replica::Settings& settings, std::vector<std::string>& war
 
 Status check_configuration(const Arguments& arguments, Console& console) {
   const std::vector<std::string> files = arguments.list("FILE");
+  // Root can read files that the service cannot.
+  const std::optional<ServiceUser> service = geteuid() == 0 ? ServiceUser::find() : std::nullopt;
+  const bool is_for_service = service && service->is_meant_by(files.front());
+  if (Status changed = is_for_service ? service->become() : Done{}; !changed) return changed;
   std::vector<std::string> warnings;
   Result<replica::Settings> settings = replica::Settings::from_command_line(files, warnings);
   Status valid = settings ? check_settings(*settings, warnings) : settings.error();
@@ -122,7 +128,7 @@ Status check_configuration(const Arguments& arguments, Console& console) {
   console.json().end_array();
   if (valid)
     console.print(fmt::format("{} is valid{}", files.front(), warnings.empty() ? "" : ", but see the warnings"));
-  return valid;
+  return valid || !is_for_service ? valid : refusal(valid.error().message + "\nThe check ran as the user redraft");
 }
 
 }  // namespace redraft::admin

@@ -6,6 +6,8 @@
 namespace redraft::admin {
 
 Handler show_status;
+Handler write_setup;
+Handler install_setup;
 Handler list_members, add_member, remove_members, promote_members, demote_members, transfer_leader, drain_node;
 Handler list_shards, add_shard, remove_shard, rebalance_shards;
 Handler restore_shard;

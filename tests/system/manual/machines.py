@@ -17,7 +17,8 @@ from tls.certificates import Authority
 
 PASSWORD = "secret-of-default"
 # A recipe can start no other program, so none reaches a real service manager or object store.
-UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep", "tee", "tr")
+UTILITIES = ("awk", "cat", "cp", "date", "find", "grep", "mkdir", "mktemp", "mv", "rm", "sed", "sleep", "tee",
+             "timeout", "tr")
 # The manual tells once how its tools get certificates and a user, and leaves these options out of the recipes.
 WRAPPERS = {
     "redraft-admin": """[ "$1" != backup ] || set -- --user backup --pass secret-of-backup "$@"

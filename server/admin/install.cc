@@ -1,0 +1,176 @@
+// redraft-admin install
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <map>
+
+#include "base/unique_fd.h"
+#include "server/admin/handlers.h"
+#include "server/admin/service_user.h"
+#include "server/replica/settings/settings_file.h"
+#include "server/tools/restore/lazy_source.h"
+
+namespace redraft::admin {
+namespace {
+
+constexpr std::string_view kConfigDirectory = "/etc/redraft/";
+
+Error file_failure(std::string_view action, const std::string& path) {
+  return {ErrorCode::kIo, fmt::format("Cannot {} {}: {}", action, path, std::strerror(errno))};
+}
+
+// The program's output goes to standard error, because standard output is for the result.
+Status run_program(std::vector<std::string> words) {
+  std::vector<char*> arguments;
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+  pid_t pid = 0;
+  errno = posix_spawnp(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
+  const Status started = errno == 0 ? Status(Done{}) : file_failure("run", words[0]);
+  posix_spawn_file_actions_destroy(&actions);
+  int status = 0;
+  if (!started || (waitpid(pid, &status, 0) == pid && status == 0)) return started;
+  return refusal(fmt::format("This command has failed: {}", fmt::join(words, " ")));
+}
+
+// One machine's folder from `init`.
+struct MachineFiles {
+  std::string unit;
+  std::string config_name;
+  std::map<std::string, std::string> texts = {};  // by path below kConfigDirectory
+  std::string archive = {};
+
+  static Result<MachineFiles> read(const std::string& folder) {
+    const bool is_proxy = std::filesystem::exists(folder + "/redraft-proxy.conf");
+    MachineFiles files{is_proxy ? "redraft-proxy" : "redraft-server", is_proxy ? "redraft-proxy.conf" : "redraft.conf"};
+    const std::string stem = is_proxy ? "tls/proxy" : "tls/node";
+    for (const std::string& name : {files.config_name, std::string("tls/ca.crt"), stem + ".crt", stem + ".key"}) {
+      const Result<std::string> text = replica::read_text_file(folder + "/" + name);
+      if (!text) return refusal(fmt::format("This is no folder from init: {}: {}", name, text.error().message));
+      files.texts[name] = *text;
+    }
+    std::vector<std::string> warnings;
+    const Result<replica::Settings> settings = replica::Settings::from_text(files.texts[files.config_name], warnings);
+    if (!settings) return settings.error();
+    files.archive = *settings->find("archive-dir");
+    return files;
+  }
+
+  // Returns the files that exist with another content, and are not the package's untouched samples.
+  [[nodiscard]] std::vector<std::string> conflicts() const {
+    std::vector<std::string> paths;
+    for (const auto& [name, text] : texts) {
+      const std::string path = std::string(kConfigDirectory) + name;
+      const Result<std::string> present = replica::read_text_file(path);
+      if (present && *present != text && !(name == config_name && is_unused_sample(*present))) paths.push_back(path);
+    }
+    return paths;
+  }
+
+  [[nodiscard]] bool is_unused_sample(const std::string& text) const {
+    std::vector<std::string> warnings;
+    const Result<replica::Settings> settings = replica::Settings::from_text(text, warnings);
+    const auto is_given = [&](std::string_view name) { return settings->given(name); };
+    return settings && std::ranges::none_of(std::array{"nodes", "cluster-secret", "requirepass"}, is_given) &&
+           (unit == "redraft-proxy" || !std::filesystem::exists(settings->values().dir + "/wal"));
+  }
+};
+
+// The service can write to these directories, so a symbolic link in them is never followed.
+Status give_directory(const std::string& path, const ServiceUser& owner) {
+  std::error_code error;
+  const bool is_new = std::filesystem::create_directories(path, error);
+  if (error) return refusal(fmt::format("Cannot create {}: {}", path, error.message()));
+  const UniqueFd directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  struct stat status {};
+  if (!directory.valid() || fstat(directory.get(), &status) != 0) return file_failure("open", path);
+  if (status.st_uid == owner.user) return Done{};
+  const bool is_given =
+      fchown(directory.get(), owner.user, owner.group) == 0 && (!is_new || fchmod(directory.get(), 0750) == 0);
+  return is_given ? Status(Done{}) : file_failure("change the owner of", path);
+}
+
+Status place_file(const std::string& path, const std::string& text, const ServiceUser& owner, mode_t mode) {
+  const std::string temporary = path + ".tmp";
+  unlink(temporary.c_str());
+  const UniqueFd file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  errno = file.valid() ? ENOSPC : errno;  // for a short write
+  if (file.valid() && write(file.get(), text.data(), text.size()) == std::ssize(text) &&
+      fchown(file.get(), owner.user, owner.group) == 0 && fchmod(file.get(), mode) == 0 && fsync(file.get()) == 0 &&
+      rename(temporary.c_str(), path.c_str()) == 0) {
+    return posix_file_system()->sync_directory(std::filesystem::path(path).parent_path());
+  }
+  const Error error = file_failure("write", path);
+  unlink(temporary.c_str());
+  return error;
+}
+
+Status allow_archive(const MachineFiles& files, const ServiceUser& owner) {
+  const std::string drop_ins = fmt::format("/etc/systemd/system/{}.service.d", files.unit);
+  Status done = give_directory(files.archive, owner);
+  if (done) done = posix_file_system()->make_directories(drop_ins);
+  const std::string text =
+      fmt::format("[Unit]\nRequiresMountsFor=\"{0}\"\n\n[Service]\nReadWritePaths=\"{0}\"\n", files.archive);
+  return done ? place_file(drop_ins + "/archive.conf", text, ServiceUser{}, 0644) : done;
+}
+
+Status place_files(const MachineFiles& files, const ServiceUser& owner, Console& console) {
+  const std::vector<std::string> conflicts = files.conflicts();
+  Status done =
+      conflicts.empty() ? Done{} : console.confirm(fmt::format("This replaces {}.", fmt::join(conflicts, ", ")));
+  umask(S_IWGRP | S_IWOTH);
+  if (done) done = give_directory("/etc/redraft", owner);
+  if (done) done = give_directory("/etc/redraft/tls", owner);
+  if (done && !files.archive.empty()) done = allow_archive(files, owner);
+  for (const std::string& path : conflicts) {
+    const std::string previous = path + ".previous";
+    if (done) unlink(previous.c_str());
+    if (done && link(path.c_str(), previous.c_str()) != 0) done = file_failure("create", previous);
+  }
+  for (const auto& [name, text] : files.texts) {
+    if (done) done = place_file(std::string(kConfigDirectory) + name, text, owner, 0640);
+  }
+  return done;
+}
+
+}  // namespace
+
+Status install_setup(const Arguments& arguments, Console& console) {
+  if (geteuid() != 0) return refusal("Only root can install the files");
+  const std::optional<ServiceUser> owner = ServiceUser::find();
+  if (!owner) return refusal("There is no user redraft. Install the package, or run: useradd --system redraft");
+  std::string folder = arguments.text("FOLDER");
+  const auto scratch = folder == "-" ? tools::ScratchDirectory::create() : std::unique_ptr<tools::ScratchDirectory>();
+  if (!scratch) return scratch.error();
+  if (*scratch != nullptr) {
+    folder = (*scratch)->path() + "/folder";
+    Status unpacked = posix_file_system()->make_directories(folder);
+    if (unpacked) unpacked = run_program({"tar", "--extract", "--file", "-", "--directory", folder});
+    if (!unpacked) return unpacked;
+  }
+  const Result<MachineFiles> files = MachineFiles::read(folder);
+  Status done = files ? place_files(*files, *owner, console) : files.error();
+  if (!done) return done;
+  console.print(fmt::format("Installed {}{} and its certificates", kConfigDirectory, files->config_name));
+  const bool starts = !arguments.has("--no-start") && std::filesystem::is_directory("/run/systemd/system");
+  if (starts) done = run_program({"systemctl", "daemon-reload"});
+  if (starts && done) done = run_program({"systemctl", "enable", files->unit});
+  if (starts && done) done = run_program({"systemctl", "restart", files->unit});
+  console.json().name("unit").text(files->unit).name("started").boolean(starts && done);
+  if (done) console.print(fmt::format("The service {} {}", files->unit, starts ? "is running" : "was not started"));
+  return done;
+}
+
+}  // namespace redraft::admin

@@ -1,0 +1,113 @@
+"""redraft-admin init and install, and the first recipe of deploy.md as printed."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from admin.admin_tool import ask, run
+from cluster import ADMIN, BUILD, ROOT, SERVER, SLOWDOWN
+from manual import pages
+
+SERVICE_ID = 4242
+
+
+def contents(folder):
+    return {path.relative_to(folder): path.read_text() for path in folder.rglob("*") if path.is_file()}
+
+
+class Init(unittest.TestCase):
+    def setUp(self):
+        self.setup = Path(self.enterContext(tempfile.TemporaryDirectory())) / "setup"
+        ask("init", "127.0.0.2", "127.0.0.3:7000", "::1", "--dir", self.setup)
+
+    def test_each_machine_gets_only_its_own_secrets(self):
+        secret, key = ((self.setup / name).read_text().strip() for name in ("cluster-secret", "ca.key"))
+        for folder in ("127.0.0.2", "127.0.0.3-7000", "::1", "proxy"):
+            text = "".join(contents(self.setup / folder).values())
+            self.assertNotIn(key, text)
+            self.assertEqual(secret in text, folder != "proxy")
+        self.assertEqual([path for path in (self.setup, *self.setup.rglob("*")) if path.stat().st_mode & 0o77], [])
+
+    def test_nothing_is_overwritten_and_a_failure_leaves_nothing(self):
+        before = contents(self.setup)
+        for words, status in ((("127.0.0.9",), 1), (("127.0.0.9", "127.0.0.2", "--meet", "127.0.0.2"), 1),
+                              (("127.0.0.9", "127.0.0.9", "--meet", "127.0.0.2"), 64), (("../up",), 64),
+                              (("127.0.0.9:60000",), 64), (("proxy", "--join", "127.0.0.2"), 1)):
+            self.assertEqual(run("init", *words, "--dir", self.setup)[0], status, words)
+            self.assertEqual(contents(self.setup), before)
+
+
+@unittest.skipUnless(os.geteuid() == 0, "needs root")
+class AsPrinted(unittest.TestCase):
+    """All processes are in namespaces of the test's own, and end with its shell."""
+
+    def setUp(self):
+        self.top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.top.chmod(0o755)
+        (self.top / "bin").mkdir()
+        for program in (SERVER, ADMIN):
+            shutil.copy(program, self.top / "bin")
+        for name in ("ssh", "systemctl"):
+            shutil.copy(Path(__file__).with_name("machine.bash"), self.top / "bin" / name)
+        for host in "127.0.1.1 127.0.1.2 127.0.1.3 127.0.1.4 127.0.1.9 127.0.2.1 127.0.2.2 127.0.2.3".split():
+            self.install_package(self.top / host)
+
+    @staticmethod
+    def install_package(root):
+        for name in ("run/systemd/system", "mnt", "etc/redraft", "var/lib/redraft", "var/log/redraft"):
+            (root / name).mkdir(parents=True)
+            if name.endswith("redraft"):
+                os.chown(root / name, SERVICE_ID, SERVICE_ID)
+        (root / "etc/passwd").write_text(f"root:x:0:0::/:/bin/sh\nredraft:x:{SERVICE_ID}:{SERVICE_ID}::/:/bin/false\n")
+        (root / "etc/group").write_text(f"root:x:0:\nredraft:x:{SERVICE_ID}:\n")
+        for name in ("redraft.conf", "redraft-proxy.conf"):
+            shutil.copy(ROOT / "packaging" / name, root / "etc/redraft")
+        with open(root / "etc/redraft/redraft.conf", "a") as file:
+            file.write("# The operator has looked at this file.\n")
+
+    def paste(self, script):
+        script = script.replace("10.0.0.", "127.0.1.").replace("10.0.1.", "127.0.2.")
+        variables = {**os.environ, "PATH": f"{self.top}/bin:{os.environ['PATH']}:/usr/sbin", "MACHINES": self.top,
+                     "UNITS": BUILD / "packaging"}
+        done = subprocess.run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "bash", "-e", "-o",
+                               "pipefail", "-c", f"ip link set lo up\n{script}"], cwd=self.top, env=variables, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=300 * SLOWDOWN, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        return done.stdout
+
+    def test_ten_commands_lead_to_a_write_and_init_adds_a_member_and_a_shard(self):
+        first = pages.find("deploy.md", "redraft-setup/admin bootstrap")
+        self.assertLessEqual(len(first.splitlines()), 10)
+        output = self.paste(f"""{first}
+            redraft-admin init 10.0.0.4 --join 10.0.0.1
+            {pages.find("deploy.md", "--meet")}
+            for host in 10.0.0.4 10.0.1.1 10.0.1.2 10.0.1.3; do
+              ssh $host sudo redraft-admin install $PWD/redraft-setup/$host
+            done
+            redraft-setup/admin bootstrap --nodes 10.0.1.1:6379
+            redraft-setup/admin shard rebalance
+            for _ in {{1..300}}; do redraft-setup/admin status >status && break || sleep 0.2; done
+            cat status
+            ssh 10.0.0.9 redis-cli --askpass GET hello <redraft-setup/password""")
+        self.assertRegex(output, r"(?s)OK\n.*127.0.1.4:6379 +follower.*The cluster is healthy.*world\n$")
+        node = self.top / "127.0.1.1"
+        self.assertEqual({path.stat().st_uid for path in (*node.glob("etc/redraft/tls/*"), *node.glob("mnt/backup/*"))},
+                         {SERVICE_ID})
+
+    def test_other_files_are_replaced_only_after_a_question_and_the_check_has_the_rights_of_the_service(self):
+        output = self.paste("""
+            redraft-admin init 10.0.0.1 --dir one && redraft-admin init 10.0.0.1 --dir two
+            install() { ssh 10.0.0.1 redraft-admin install --no-start $PWD/$1/10.0.0.1 $2; }
+            check() { ssh 10.0.0.1 redraft-admin config check /etc/redraft/redraft.conf; }
+            install one && install one
+            if install two; then exit 1; fi
+            install two --yes
+            cmp one/10.0.0.1/redraft.conf 10.0.0.1/etc/redraft/redraft.conf.previous
+            check
+            chown root:root 10.0.0.1/etc/redraft/tls/node.key
+            if check; then exit 1; fi""")
+        self.assertRegex(output, r"(?s)is valid.*node.key.*as the user redraft")
