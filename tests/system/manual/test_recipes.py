@@ -15,6 +15,7 @@ import subprocess
 import time
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import npm
@@ -55,6 +56,7 @@ NOT_RUN = {
     "deploy.md": {
         **dict.fromkeys(("initial-cluster 1=", "initial-slots none", "bootstrap --nodes", "SET greeting"),
                         "needs machines without other settings; test_deploy_page.py runs it"),
+        "redraft-admin init": "admin/test_setup.py runs it",
         "openssl rand": "does not involve redraft",
         "redraft-server@7001": "packages/test_debian.py runs it",
     },
@@ -88,7 +90,7 @@ NOT_RUN = {
                                  "needs shards; disasters/test_recovery_page.py runs it"),
     "security.md": {
         "openssl rand": "does not involve redraft",
-        "systemctl restart": "needs a running systemd",
+        "cluster-secret-also": "admin/test_rotation.py runs it",
         "cryptsetup": "needs root and a block device",
         "gpg --encrypt": "needs GnuPG and a key; test_object_stores_and_restore sends a backup through a pipe",
     },
@@ -98,7 +100,6 @@ NOT_RUN = {
     "tls.md": {
         "./quickstart --tls": "installs packages, builds, and uses fixed ports",
         "nodes 10.0.": "uses fixed ports; proxy/test_observed.py starts a proxy with TLS",
-        "redraft-admin status": "names a command",
     },
     "upgrade.md": {
         "apt install ": "packages/test_debian.py installs the package; released/test_released.py replaces nodes",
@@ -305,15 +306,25 @@ class Recipes(unittest.TestCase):
             self.assert_restorable(self.cluster.directory / "stores" / copy.split()[0] / "BUCKET" / archive.name)
 
     @runs("backup.md", "--command flushall")
-    def test_moment_before_a_mistake(self, recipe):
+    def test_undoing_a_flush(self, recipe):
+        before = sorted(self.ask("KEYS", "*"))
         self.ask("FLUSHALL")
-        search, sample, restore = recipe.splitlines()
-        found = self.paste(self.follower, search, {"ARCHIVE": self.archive()}).splitlines()[-1]
+        search, sample, undo = recipe.splitlines()
+        archive = self.follower.root / "archive"
+        found = self.paste(self.follower, search, {"ARCHIVE": archive}).splitlines()[-1]
         self.assertRegex(found, re.sub(r"\d+", r"\\d+", sample.removeprefix("# ")))
-        directory = self.new_path()
-        self.paste(self.follower, restore,
-                   {"ARCHIVE": self.archive(), "D": directory, "1842": int(found.split()[0]) - 1})
-        self.assert_restored(directory)
+        self.paste(self.follower, undo, {"ARCHIVE": archive, "1842": int(found.split()[0]) - 1})
+        self.assertEqual(sorted(self.ask("KEYS", "*")), before)
+
+    @runs("troubleshooting.md", "HOTKEYS START")
+    def test_finding_the_client_of_a_hot_key(self, recipe):
+        with self.leader.connect() as client, ThreadPoolExecutor() as pool:
+            pasted = pool.submit(self.cluster.paste, self.leader, "set +o pipefail\n" + recipe.replace("5", "1"),
+                                 {"KEY": "hot"})
+            while not pasted.done():
+                client.ask("GET", "hot")
+            address = re.search(r"addr=(\S+)", client.ask("CLIENT", "INFO").decode())[1]
+        self.assertRegex(pasted.result()[1], rf"(?s)\nhot\n.*\n\d+ {address}")
 
     @runs("backup.md", "verify --restore")
     def test_drill(self, drill):
