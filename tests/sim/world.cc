@@ -102,7 +102,7 @@ replica::Settings World::settings_of(std::uint64_t node) const {
   }
   values.cluster_enabled = "yes";
   ensure(settings.set("enable-debug-command", "yes").ok(), "DEBUG can be enabled");
-  values.cluster_secret = "of the simulation";
+  ensure(settings.set("cluster-secret", "of the simulation").ok(), "any text is a secret");
   values.snapshot_log_entries = plan_.snapshot_entries;
   values.snapshot_log_entries_is_set = true;
   values.snapshot_tail_entries = plan_.tail_entries;

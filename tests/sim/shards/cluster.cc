@@ -85,7 +85,7 @@ replica::Settings Shard::settings_of(std::uint64_t member) const {
   for (std::uint64_t id = 1; id <= plan.nodes_per_shard; ++id) {
     values.initial_cluster.push_back(member_at(id, machines_before + id));
   }
-  values.cluster_secret = "of the simulation";
+  set("cluster-secret", "of the simulation");
   values.snapshot_log_entries = plan.snapshot_entries;
   values.snapshot_log_entries_is_set = true;
   values.snapshot_tail_entries = plan.tail_entries;
