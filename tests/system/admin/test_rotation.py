@@ -51,7 +51,8 @@ class Rotation(unittest.TestCase):
             self.cluster.start_group(3, *meet, prepare=prepare)
         self.first = self.cluster.nodes[0]
         if shards > 1:
-            wait_for(lambda: len(ask("shard", "list", at=self.first, status=None).get("shards", ())) == shards, "shards")
+            wait_for(lambda: len(ask("shard", "list", at=self.first, status=None).get("shards", ())) == shards,
+                     "shards")
             ask("shard", "rebalance", at=self.first)
         self.on_each("ACL", "SETUSER", "app", "on", ">first", "~*", "&*", "+@all")
         self.proxy_file = self.folder / "proxy.conf"

@@ -73,8 +73,8 @@ class AsPrinted(unittest.TestCase):
         variables = {**os.environ, "PATH": f"{self.top}/bin:{os.environ['PATH']}:/usr/sbin", "MACHINES": self.top,
                      "UNITS": BUILD / "packaging"}
         done = subprocess.run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "bash", "-e", "-o",
-                               "pipefail", "-c", f"ip link set lo up\n{script}"], cwd=self.top, env=variables, text=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                               "pipefail", "-c", f"ip link set lo up\n{script}"], cwd=self.top, env=variables,
+                              text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               timeout=300 * SLOWDOWN, check=False)
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout

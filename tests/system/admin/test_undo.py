@@ -28,7 +28,8 @@ class Undo(unittest.TestCase):
     def start(self, shards):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.archive = self.folder / "archive"
-        self.cluster = self.enterContext(Sharded(shards, options=("--archive-dir", self.archive, "--archive-interval", 1)))
+        options = ("--archive-dir", self.archive, "--archive-interval", 1)
+        self.cluster = self.enterContext(Sharded(shards, options=options))
         self.node = self.cluster.nodes[0]
         self.proxy = self.enterContext(StandaloneProxy(self.cluster.nodes))
         self.client = self.enterContext(self.proxy.connect())
@@ -82,7 +83,8 @@ class Undo(unittest.TestCase):
         self.client.ask("EVAL", "return redis.call('flushall')", 0)
         self.assertIn("has run, in a script or transaction, FLUSHALL", self.node.log.read_text())
         with ThreadPoolExecutor() as pool:
-            undone = pool.submit(lambda: ask("import", self.archive, "--to-index", self.index_before("eval"), at=self.node))
+            undone = pool.submit(
+                lambda: ask("import", self.archive, "--to-index", self.index_before("eval"), at=self.node))
             written = 0
             while not undone.done():
                 written = self.client.ask("INCR", "other")
@@ -97,7 +99,8 @@ class Undo(unittest.TestCase):
         status, shown = on_terminal("import", self.folder / "dump.rdb", "--match", "a", at=self.node, typed="y\n")
         self.assertEqual((status, self.client.ask("MGET", "a", "b")), (0, [b"1", b"2"]))
         self.assertIn("This replaces 1 key in", shown)
-        self.assertIn("no matching key", ask("import", self.folder / "dump.rdb", "--match", "c", at=self.node, status=1)["error"])
+        self.assertIn("no matching key",
+                      ask("import", self.folder / "dump.rdb", "--match", "c", at=self.node, status=1)["error"])
 
     def test_log_says_that_newer_entries_are_not_archived(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

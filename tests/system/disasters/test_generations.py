@@ -135,7 +135,8 @@ class OneBackupFile(Generations):
                     for file in (folder.iterdir() if folder.is_dir() else [folder])}
         before, names = contents(path), set(path.parent.iterdir())
         if not any(ask(leader, "DBSIZE") for leader in (self.cluster.leaders() if node is self.node else [node])):
-            self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1), "another cluster.*--replace")
+            self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1),
+                             "another cluster.*--replace")
             self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", path).returncode, 1)
             self.assertEqual((contents(path), set(path.parent.iterdir())), (before, names))
             return
