@@ -80,18 +80,15 @@ void add_line_json(const tools::LogLine& line, std::uint64_t shard, Json& json) 
   json.name(line.words.empty() ? "remark" : "command").text(line.command_text()).end_object();
 }
 
-// Says that the archive may lack commands that were asked for. Returns the time up to which it has all.
-std::uint64_t note_end_of_archive(const tools::ArchivedNode& node, std::uint64_t shard, std::uint64_t wanted_ms,
-                                  Console& console) {
+// Returns the time up to which the archive has all commands.
+std::uint64_t archived_until_ms(const tools::ArchivedNode& node) {
   const std::vector<replica::RestorableRange> ranges = node.ranges();
-  const std::uint64_t end_ms = ranges.empty() ? 0 : ranges.back().last_ms;
-  if (end_ms >= wanted_ms) return end_ms;
-  console.note(
-      fmt::format("The archive{} {}. Newer entries are not archived yet. A running node adds them within {} s, "
-                  "and --wait waits for that",
-                  shard == 0 ? "" : fmt::format(" of shard {}", shard),
-                  end_ms == 0 ? "is empty" : "ends at " + format_utc(end_ms), node.interval_ms / 1000));
-  return end_ms;
+  return ranges.empty() ? 0 : ranges.back().last_ms;
+}
+
+std::string describe_lag(std::uint64_t end_ms) {
+  return fmt::format("The archive {}. Newer entries are not archived yet. --wait waits until running nodes add them",
+                     end_ms == 0 ? "is empty" : "is complete up to " + format_utc(end_ms));
 }
 
 }  // namespace
@@ -131,12 +128,19 @@ Status search_log(const Arguments& arguments, Console& console) {
       const Result<const tools::ArchivedNode*> node = cluster->folder_for(*files, number, {});
       const Status searched = node ? tools::list_archive(*files, (*node)->path(), show) : node.error();
       if (listed) listed = searched;
-      const std::uint64_t end_ms = node ? note_end_of_archive(**node, shard, wanted_ms, console) : 0;
+      const std::uint64_t end_ms = node ? archived_until_ms(**node) : 0;
       archived_ms = std::min(archived_ms.value_or(end_ms), end_ms);
     }
   }
   console.json().end_array();
   if (archived_ms) console.json().name("archived_until_ms").number(*archived_ms);
+  if (archived_ms && *archived_ms < wanted_ms) {
+    if (arguments.has("--json")) {
+      console.json().name("note").text(describe_lag(*archived_ms));
+    } else {
+      console.note(describe_lag(*archived_ms));
+    }
+  }
   if (!listed) console.set_exit_status(static_cast<int>(net::status_of_start(listed.error())));
   return listed;
 }

@@ -108,6 +108,7 @@ class Undo(unittest.TestCase):
             wait_for(lambda: client.info("persistence")["archive_status"] == "ok", "the archive")
             client.ask("DEL", "key")
             self.assertIn("Newer entries are not archived yet", run("log", folder)[1])
+            self.assertIn("Newer entries are not archived yet", ask("log", folder)["note"])
             self.assertNotIn("Newer entries", run("log", folder, "--to", int(time.time() - 600) * 1000)[1])
 
 
