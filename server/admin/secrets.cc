@@ -75,8 +75,8 @@ void diagnose_secret(std::string_view directive, const std::vector<Holder>& hold
 
 std::vector<http::Problem> diagnose_secrets(const std::vector<Shard>& shards, const std::vector<http::Proxy>& proxies) {
   std::vector<http::Problem> problems;
-  diagnose_secret("cluster-secret", nodes_holding(shards, "cluster_secret"), problems);
-  std::vector<Holder> holders = nodes_holding(shards, "proxy_secret");
+  diagnose_secret("cluster-secret", nodes_holding(shards, "secret_cluster"), problems);
+  std::vector<Holder> holders = nodes_holding(shards, "secret_proxy");
   for (const http::Proxy& proxy : proxies) {
     // A proxy of release 0.5.0 does not report its secret, and cannot change it.
     const std::string_view reported = proxy.report.part("secret");

@@ -203,11 +203,12 @@ void Info::stages() {
   }
 }
 
+// No name begins with "cluster_", because the Redis exporter expects a number in such a field.
 void Info::secrets() {
   section("Secrets");
   const auto& set_ms = context_.actions.statistics().secret_set_ms;
   for (const auto& [name, directive] :
-       {std::pair("cluster_secret", "cluster-secret"), {"proxy_secret", "proxy-secret"}}) {
+       {std::pair("secret_cluster", "cluster-secret"), {"secret_proxy", "proxy-secret"}}) {
     const Secrets secrets = Secrets::of(context_.actions.settings(), directive);
     const std::uint64_t since_ms = set_ms.contains(directive) ? set_ms.at(directive) : view_.started_monotonic_ms;
     field(name, "id=" + secret_id(secrets.main) + ",also=" + secret_id(secrets.also) +
