@@ -157,7 +157,7 @@ Status install_setup(const Arguments& arguments, Console& console) {
   if (*scratch != nullptr) {
     folder = (*scratch)->path() + "/folder";
     Status unpacked = posix_file_system()->make_directories(folder);
-    if (unpacked) unpacked = run_program({"tar", "--extract", "--file", "-", "--directory", folder});
+    if (unpacked) unpacked = run_program({"tar", "-xf", "-", "-C", folder});
     if (!unpacked) return unpacked;
   }
   const Result<MachineFiles> files = MachineFiles::read(folder);
