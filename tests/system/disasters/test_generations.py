@@ -133,15 +133,18 @@ class OneBackupFile(Generations):
         def contents(folder):
             return {file.relative_to(folder): file.read_bytes()
                     for file in (folder.iterdir() if folder.is_dir() else [folder])}
-        before, names = contents(path), set(path.parent.iterdir())
+
+        def namesakes():
+            return set(path.parent.glob(f"*{path.name}*"))
+        before, names = contents(path), namesakes()
         if not any(ask(leader, "DBSIZE") for leader in (self.cluster.leaders() if node is self.node else [node])):
             self.assertRegex(self.admin("-p", node.port, "backup", path, "--yes", status=1),
                              "another cluster.*--replace")
             self.assertEqual(tool("--backup", f"127.0.0.1:{node.port}", path).returncode, 1)
-            self.assertEqual((contents(path), set(path.parent.iterdir())), (before, names))
+            self.assertEqual((contents(path), namesakes()), (before, names))
             return
         output = self.admin("-p", node.port, "backup", path)
-        kept, = set(path.parent.iterdir()) - names
+        kept, = namesakes() - names
         self.assertIn(str(kept), output)
         self.assertEqual(contents(kept), before)
         self.assertNotEqual(contents(path), before)

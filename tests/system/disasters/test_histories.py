@@ -96,7 +96,7 @@ class Disasters(unittest.TestCase):
         if all("\ninitial-cluster" not in group[-1].configuration.read_text() for group in self.groups):
             one_of_each = ",".join(address(group[-1]) for group in self.groups)
             with self.assertRaisesRegex(AssertionError, "only 1 of the 3 voters"):
-                self.paste(self.groups[0][0], f"redraft-admin restore /mnt/backup --nodes {one_of_each}")
+                self.paste(self.groups[0][0], f"redraft-admin restore /mnt/backup --nodes {one_of_each} --voters 3")
         part = "--nodes 10.0.1.1:6379,10.0.1.2" if self.groups[1:] else "restore /mnt/backup --nodes 10.0.0.1"
         self.paste(self.groups[0][0], text or recipe(part))
         self.assert_full()

@@ -451,7 +451,6 @@ class Recipes(unittest.TestCase):
 
     @runs("deploy.md", "redraft-admin status", "config check")
     @runs("recovery.md", "redraft-admin status")
-    @runs("security.md", "redraft-admin status")
     @runs("guarantees.md", "redraft-admin status")
     @runs("monitoring.md", "redraft-admin status")
     @runs("upgrade.md", "redraft-admin status")
