@@ -32,7 +32,7 @@ std::string printable_prefix(std::string_view text, std::size_t size_max) {
 
 void ProxyReports::connected(const Session& session, std::string_view id, std::string_view secret_id) {
   const std::string name = printable_prefix(id.substr(0, id.find(',')), kProxyIdMax);
-  proxies_[session.id()] = {fmt::format("id={},host={},proven_secret={}", name, host_of_proxy(session), secret_id)};
+  proxies_[session.id()] = {fmt::format("id={},host={}", name, host_of_proxy(session)), std::string(secret_id)};
 }
 
 void ProxyReports::update(const Session& session, std::optional<std::string_view> report) {
@@ -70,7 +70,8 @@ std::vector<std::string> ProxyReports::lines() const {
   for (const auto& [session, proxy] : proxies_) {
     if (proxy.report.empty()) continue;
     const std::uint64_t silent_s = (now_.monotonic_us - proxy.heard_us) / 1'000'000;
-    lines.push_back(fmt::format("{},silent_seconds={},{}", proxy.origin, silent_s, proxy.report));
+    lines.push_back(
+        fmt::format("{},silent_seconds={},proven_secret={},{}", proxy.origin, silent_s, proxy.secret_id, proxy.report));
   }
   for (const auto& [host, refused] : refused_) {
     if (now_.monotonic_us > refused.time_us + kRefusedKept_us) continue;

@@ -34,6 +34,7 @@ class ProxyReports {
  private:
   struct Proxy {
     std::string origin;  // the fields that this node knows itself
+    std::string secret_id;
     std::string report = {};
     std::uint64_t heard_us = 0;
     std::uint64_t complaint_us = 0;
