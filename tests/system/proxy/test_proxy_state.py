@@ -61,14 +61,13 @@ class State(unittest.TestCase):
         self.assertIn(b"EXECABORT", self.client.call("EXEC").value)
         self.assertIsNone(self.client.ask("GET", "n"))
 
-    def test_a_client_that_cannot_log_in_again_is_not_the_default_user(self):
+    def test_a_client_whose_password_is_removed_keeps_its_user(self):
         self.client.ask("ACL", "SETUSER", "reader", "reset", "on", ">old", "+get", "~*")
         self.client.ask("AUTH", "reader", "old")
         self.connect().ask("ACL", "SETUSER", "reader", "resetpass", ">new")
         self.cluster.hand_over()
-        self.client.send("SET", "k", "v")
-        self.assertTrue(self.client.at_end())
-        self.assertIsNone(self.connect().ask("GET", "k"))
+        self.assertRegex(self.client.call("SET", "k", "v").value, b"^NOPERM User reader")
+        self.assertIsNone(self.client.ask("GET", "k"))
 
     def test_a_refused_subscription_has_one_reply(self):
         self.client.ask("ACL", "SETUSER", "deaf", "reset", "on", "nopass", "+@all", "~*")

@@ -51,6 +51,11 @@ class Stream(Connection):
                 if word & 0xff == DATA:
                     self.inner.sendall(self.link.socket.recv(word >> 8, socket.MSG_WAITALL))
 
+    def read(self):
+        """Skips the ticket that follows each login."""
+        reply = super().read()
+        return self.read() if reply.kind == b">" and reply.plain()[1] == b"login" else reply
+
     def proxied(self, *words):
         return self.call("CLIENT", "PROXIED", *words)
 

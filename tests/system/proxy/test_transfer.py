@@ -292,7 +292,7 @@ class Transfer(unittest.TestCase):
         transfer(self.cluster, self.far)
         self.assertTrue(all(line.startswith(b"+") for line in self.client.file.readlines()))
 
-    def test_a_client_that_needed_no_password_is_closed_and_not_locked_out(self):
+    def test_a_client_that_needed_no_password_stays_logged_in(self):
         self.client.ask("PING")
         self.other.ask("CONFIG", "SET", "requirepass", "secret")
         try:
@@ -300,7 +300,7 @@ class Transfer(unittest.TestCase):
             for node in self.near, self.far:
                 wait_for(lambda: not node.answers(), "password at a follower")
             self.other.ask("FAILOVER")
-            self.assertTrue(self.client.at_end())
+            self.assertEqual(self.client.ask("INCR", "after the password"), 1)
         finally:
             self.other.ask("CONFIG", "SET", "requirepass", "")
 
