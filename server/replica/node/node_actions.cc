@@ -435,7 +435,8 @@ std::vector<std::string> NodeActions::keys_in_slot(std::uint32_t slot, std::uint
 std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
-  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce));
+  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce),
+                               !node_.group().supports(Feature::kTicketKey));
 }
 
 std::string NodeActions::value_digest(std::uint32_t db, std::string_view key) {
