@@ -19,7 +19,7 @@ constexpr auto kNoticedByApplications = std::to_array<std::string_view>(
     {"busy-reply-threshold", "client-output-buffer-limit", "client-query-buffer-limit",
      "cluster-preferred-endpoint-type", "cluster-require-full-coverage", "notify-keyspace-events",
      "proxy-indoubt-timeout", "proxy-pipeline-order", "proxy-publish", "pubsub-backlog-size", "redis-version",
-     "tcp-keepalive", "timeout", "tracking-table-max-keys"});
+     "tracking-table-max-keys"});
 
 }  // namespace
 

@@ -116,17 +116,18 @@ class Restores(unittest.TestCase):
     def test_keyspace_events_stay_on_unless_the_new_node_has_its_own_line(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         with Proxied() as old, StandaloneProxy(old.nodes) as proxy, proxy.connect() as client:
-            client.ask("CONFIG", "SET", "notify-keyspace-events", "AKE", "timeout", 500, "min-replicas-to-write", 1)
+            client.ask("CONFIG", "SET", "notify-keyspace-events", "AKE", "tracking-table-max-keys", 500,
+                       "min-replicas-to-write", 1)
             ask("backup", folder / "backup", at=old.nodes[0])
         ask("restore", folder / "backup", "--dir", folder / "data")
-        with Cluster(1, options=("--timeout", 700), directories=[folder / "data"]) as new:
+        with Cluster(1, options=("--tracking-table-max-keys", 700), directories=[folder / "data"]) as new:
             def settings():
                 with new.connect() as node:
                     return [node.ask("CONFIG", "GET", name)[1]
-                            for name in ("notify-keyspace-events", "timeout", "min-replicas-to-write")]
+                            for name in ("notify-keyspace-events", "tracking-table-max-keys", "min-replicas-to-write")]
             self.assertEqual(settings(), [b"AKE", b"700", b"0"])
             with StandaloneProxy(new.nodes) as proxy, proxy.connect() as client:
-                client.ask("CONFIG", "SET", "timeout", 900)
+                client.ask("CONFIG", "SET", "tracking-table-max-keys", 900)
             new.nodes[0].stop()
             new.start()
             self.assertEqual(settings(), [b"AKE", b"900", b"0"])
