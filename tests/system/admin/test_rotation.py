@@ -99,6 +99,7 @@ class Rotation(unittest.TestCase):
         return connection
 
     def change_secret(self, kind):
+        """The page's steps use cluster-secret-also, and hold for proxy-secret-also too."""
         steps = [pages.find("security.md", part) for part in ("cluster-secret-also NEW", "-also OLD", '-also ""')]
         accept, swap, remove = (
             [word.strip('"') for word in step.replace("cluster", kind).replace("NEW", f"{kind}-new")

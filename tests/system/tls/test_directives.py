@@ -415,8 +415,11 @@ class Outgoing(unittest.TestCase):
                     "tls-ca-cert-dir": ""})
         copy_of(ours.certificate("renewed"), ours.key("renewed")).rename(both)
         expect({"renewed"})
-        copy_of(theirs.certificate()).rename(authority)
+        authority = copy_of(theirs.certificate())
+        set_on_all({"tls-ca-cert-file": authority})
         expect({REFUSED})
+        copy_of(ours.certificate()).rename(authority)
+        expect({"renewed"})
 
 
 class Addresses(unittest.TestCase):
