@@ -88,6 +88,7 @@ class Setup {
     if (done) done = write_certificate(directory_ / "ca", "admin", directory_ / "admin");
     if (done) done = write_admin_script(machines.front());
     std::vector<std::string> nodes;
+    nodes.reserve(machines.size());
     for (const Machine& machine : machines) nodes.push_back(machine.address());
     const std::string text = fmt::format(
         "# Applications on this machine connect here, with the password.\nbind 127.0.0.1 -::1\nport {}\n\n"
@@ -193,8 +194,10 @@ std::string place_lines(const std::vector<Machine>& machines, std::size_t positi
                         const Machine& running) {
   if (option == "--join") return fmt::format("# Any member of the group.\njoin {}\n", running.address());
   std::vector<std::string> members;
-  for (const Machine& machine : machines)
+  members.reserve(machines.size());
+  for (const Machine& machine : machines) {
     members.push_back(fmt::format("{}={}", members.size() + 1, machine.address()));
+  }
   return fmt::format(
       "# The first members. The list needs no update when members change.\nnode-id {}\ninitial-cluster {}\n{}",
       position + 1, fmt::join(members, ","),

@@ -31,6 +31,7 @@ Error file_failure(std::string_view action, const std::string& path) {
 // The program's output goes to standard error, because standard output is for the result.
 Status run_program(std::vector<std::string> words) {
   std::vector<char*> arguments;
+  arguments.reserve(words.size() + 1);
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   posix_spawn_file_actions_t actions;
