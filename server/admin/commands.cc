@@ -274,7 +274,7 @@ std::span<const Command> all_commands() {
          "An RDB file, an append-only file or its directory, optionally compressed with gzip, and one for each master "
          "of a Redis Cluster. Or a backup, or the archives of all shards.",
          kOneOrMore},
-        {"--match", "PATTERN", "Only the keys that match, in all databases."},
+        {"--match", "PATTERN", "Only the keys that match, in all databases. It can be repeated."},
         kToIndex,
         kToTime,
         kArchivedCluster,

@@ -93,6 +93,7 @@ Status import_selected(Importer::Options options, const Arguments& arguments, Co
   // Without a confirmation, not even a key that a client creates meanwhile is replaced.
   options.action = Importer::Action::kKeepExisting;
   options.bytes = found->bytes;
+  options.existing = found->existing;
   options.keeps_functions = true;
   if (found->existing != 0 && !arguments.has("--skip-existing")) {
     Status confirmed = console.confirm(
@@ -117,13 +118,13 @@ Status import_data(const Arguments& arguments, Console& console) {
                             console.progress_bar("Importing"),
                             arguments.has("--partial"),
                             is_own,
-                            arguments.text("--match", "*")};
+                            arguments.list("--match")};
   if (is_own) {
     Result<tools::LazySource> lazy = tools::LazySource::open(*source, **scratch, console);
     const Result<tools::RestoreSource*> data = lazy ? lazy->read() : lazy.error();
     Result<std::vector<std::string>> files =
         data ? tools::convert_to_rdb(**data, (*scratch)->path(), console) : data.error();
-    if (!files) return source_error(files.error(), console);
+    if (!files) return source_error(files.error(), console, "Nothing was imported");
     options.paths = std::move(*files);
   } else if (!arguments.has("--match") && !arguments.has("--dry-run") && !arguments.has("--skip-existing")) {
     const Status confirmed = confirm_import(*node, console);

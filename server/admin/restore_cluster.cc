@@ -186,9 +186,9 @@ Status complete_restore(std::vector<NodeGroup>& groups, Console& console) {
 
 }  // namespace
 
-Error source_error(const Error& error, Console& console) {
+Error source_error(const Error& error, Console& console, std::string_view outcome) {
   console.set_exit_status(static_cast<int>(net::status_of_start(error)));
-  return {error.code, "Restore failed, and nothing was changed: " + error.message};
+  return {error.code, fmt::format("{}: {}", outcome, error.message)};
 }
 
 Status restore_cluster(const Arguments& arguments, const tools::SourceOptions& options, Console& console) {

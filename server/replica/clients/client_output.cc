@@ -137,8 +137,10 @@ void ClientOutput::executed_inside(std::uint64_t by, const Command& command, Arg
                                    std::uint64_t begin_ns, std::string_view reply) {
   const std::uint64_t taken_ns = host_.measure_ns() - begin_ns;
   if (is_flush(command) && !reply.starts_with('-')) {
-    if (const Session* const caller = sessions_.find(by))
+    // With shards, a client's own flush runs as a transaction, and `count` has logged it.
+    if (const Session* const caller = sessions_.find(by); caller != nullptr && caller->last_command != command.name) {
       log_flush(host_, *caller, command, "has run, in a script or transaction,");
+    }
   }
   if (inner_runs_.count_quickly(command, arguments, taken_ns, reply, now_.wall_ms)) return;
   const Session* const session = sessions_.find(by);

@@ -98,7 +98,9 @@ class DrillNode {
     const client::ServerAddress socket{fmt::format("/proc/{}/cwd/socket", pid_), ""};
     const auto exported =
         export_rdb({}, {socket, path, {}, /*allow_stale=*/false, std::move(progress), /*single_shard=*/true});
-    return exported ? Status(Done{}) : exported.error();
+    if (exported) return Done{};
+    return Error{ErrorCode::kIo, fmt::format("The temporary node in {} cannot write its keys. Is TMPDIR full? {}",
+                                             directory_, exported.error().message)};
   }
 
   // Returns the response if its status is 200.

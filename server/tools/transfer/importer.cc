@@ -81,6 +81,10 @@ Status Importer::import() {
   last_shown_ = std::chrono::steady_clock::now();
   Status loaded = retry([&] { return check_server(items); });
   if (loaded) loaded = load(items);
+  // A request whose reply was lost may have created its key. The survey tells how many keys the cluster had before.
+  const std::uint64_t own = std::min(found_at_retry_, counts_.existing - std::min(counts_.existing, options_.existing));
+  counts_.existing -= own;
+  counts_.keys += own;
   if (loaded && options_.action != Action::kSurvey) loaded = retry([&] { return check_evictions(); });
   show_progress(loaded ? items.size() : items.position(), items.size(), true);
   return loaded ? loaded : Error{loaded.error().code, "Import failed: " + loaded.error().message};
@@ -191,7 +195,8 @@ void Importer::add(const RdbItem& item) {
   const std::string name = item.kind == RdbItem::Kind::kFunctions ? "(function library)" : RdbItem::text(item.key);
   const bool is_key = item.kind == RdbItem::Kind::kKey || item.kind == RdbItem::Kind::kLeftOut;
   store::Steps steps(nullptr);
-  if (options_.pattern != "*" && !(is_key && commands::glob_matches(options_.pattern, name, steps))) return;
+  const auto matches = [&](const std::string& pattern) { return commands::glob_matches(pattern, name, steps); };
+  if (!options_.patterns.empty() && !(is_key && std::ranges::any_of(options_.patterns, matches))) return;
   if (item.kind == RdbItem::Kind::kFunctions && options_.keeps_functions) return;
   if (item.kind == RdbItem::Kind::kLeftOut) return leave_out(name, item.reason);
   const bool is_survey = options_.action == Action::kSurvey;
@@ -248,6 +253,7 @@ void Importer::route(Request& request, std::vector<Share>& shares) const {
                                          : std::span(shares).subspan(router_.shard_of(request.name), 1);
   request.replies_missing = receivers.size();
   request.refusal.clear();
+  ++request.attempts;
   for (Share& share : receivers) {
     share.requests.push_back(&request);
     share.unsent += request.bytes;
@@ -289,6 +295,7 @@ void Importer::count_reply(const Request& request) {
   if (options_.surveyed && request.refusal.empty()) options_.surveyed(request.db, request.name, request.exists);
   if (request.exists && request.kind == RdbItem::Kind::kKey) {
     ++counts_.existing;
+    if (request.attempts > 1 && options_.action == Action::kKeepExisting) ++found_at_retry_;
   } else if (is_index && is_already_defined(request.refusal)) {
     std::fprintf(stderr, "Kept the server's definition of the index '%s': %s\n", request.name.c_str(),
                  request.refusal.c_str());

@@ -36,10 +36,12 @@ class Importer {
     Progress progress = {};     // if set, it replaces the lines on standard output
     bool partial = false;       // the files need not be those of a whole Redis Cluster
     bool is_own_data = false;   // the files were made from a backup or an archive
-    std::string pattern = "*";  // of the keys; any other one leaves out function libraries and indexes
+    // A key must match one of them. With patterns, function libraries and indexes are left out.
+    std::vector<std::string> patterns = {};
     Action action = Action::kReplace;
     bool keeps_functions = false;             // leaves out the function libraries
     std::optional<std::uint64_t> bytes = {};  // of the matching keys, if a survey has measured them
+    std::uint64_t existing = 0;               // the keys that a survey has found in the cluster
     // Called for each key of a survey.
     std::function<void(std::uint64_t db, const std::string& key, bool exists)> surveyed = {};
   };
@@ -67,6 +69,7 @@ class Importer {
     std::size_t replies_missing = 1;  // in the current round
     std::string refusal = {};         // the error reply in the current round
     bool exists = false;
+    std::size_t attempts = 0;
   };
   // One shard's part of a round.
   struct Share {
@@ -105,6 +108,7 @@ class Importer {
   std::uint64_t unshown_bytes_ = 0;  // that were imported since the progress was last printed
   std::uint64_t added_ = 0;          // the total number of requests that were queued
   bool is_at_end_ = false;           // of the files
+  std::uint64_t found_at_retry_ = 0;  // keys that existed when their request was repeated
   Counts counts_;
 };
 

@@ -51,8 +51,9 @@ class Undo(unittest.TestCase):
         ask("backup", self.folder / "backup", at=self.node)
         client.ask("FLUSHALL")
         client.ask("FUNCTION", "FLUSH")
-        self.assertRegex("".join(node.log.read_text() for node in self.cluster.nodes),
-                         r"User default at 127.0.0.1:\d+ asks for FLUSHALL")
+        logs = "".join(node.log.read_text() for node in self.cluster.nodes)
+        self.assertRegex(logs, r"User default at 127.0.0.1:\d+ asks for FLUSHALL")
+        self.assertNotIn("script or transaction", logs)
         for source in ((self.archive, "--to-index", self.index_before("flushall")), (self.folder / "backup",)):
             for option in ("--dry-run", "--skip-existing", "--yes", None):
                 pattern = generator.choice(("*", "a:*", "[bc]:1*"))
@@ -91,6 +92,21 @@ class Undo(unittest.TestCase):
         self.assertEqual(undone.result()["keys"], keys)
         self.assertEqual((self.client.ask("DBSIZE"), int(self.client.ask("GET", "other"))), (keys + 1, written))
 
+    def test_a_killed_node_does_not_make_imported_keys_count_as_kept(self):
+        self.start(1)
+        with self.node.connect() as node:
+            node.ask("DEBUG", "POPULATE", 200_000)
+        ask("backup", self.folder / "backup", at=self.node)
+        self.client.ask("FLUSHALL")
+        self.client.ask("SET", "key:7", "newer")
+        with ThreadPoolExecutor() as pool:
+            imported = pool.submit(ask, "import", self.folder / "backup", "--skip-existing", at=self.node)
+            wait_for(lambda: self.client.ask("DBSIZE") > 1, "the first keys", 60, step=0.001)
+            self.node.kill()
+            self.node.start()
+        self.assertEqual([imported.result()[name] for name in ("keys", "kept")], [199_999, 1])
+        self.assertEqual((self.client.ask("DBSIZE"), self.client.ask("GET", "key:7")), (200_000, b"newer"))
+
     def test_the_question_counts_the_keys_and_a_pattern_without_a_match_is_an_error(self):
         self.start(1)
         self.client.ask("MSET", "a", 1, "b", 1)
@@ -99,6 +115,8 @@ class Undo(unittest.TestCase):
         status, shown = on_terminal("import", self.folder / "dump.rdb", "--match", "a", at=self.node, typed="y\n")
         self.assertEqual((status, self.client.ask("MGET", "a", "b")), (0, [b"1", b"2"]))
         self.assertIn("This replaces 1 key in", shown)
+        self.assertEqual(ask("import", self.folder / "dump.rdb", "--match", "a", "--match", "b", "--yes",
+                             at=self.node)["keys"], 2)
         self.assertIn("no matching key",
                       ask("import", self.folder / "dump.rdb", "--match", "c", at=self.node, status=1)["error"])
 
