@@ -78,6 +78,10 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
   if (name == "cluster-secret" && value.empty() != context.actions.settings().values().cluster_secret.empty()) {
     return "the secret can be replaced at run time, but adding or removing it needs a restart";
   }
+  // Changing only the leader's value could lock the other nodes or the proxies out.
+  if (context.session.proxy.active && (name.starts_with("cluster-secret") || name.starts_with("proxy-secret"))) {
+    return "each node has its own value. Set it at the main port of each node";
+  }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
     return "it cannot be used with several shards";
   }

@@ -164,6 +164,7 @@ class Rotation(unittest.TestCase):
         wait_for(lambda: self.problems().count("no CA in tls-ca-cert-file") == 4, "three nodes and the proxy")
         ask("leader", "transfer", at=self.first)
         self.assertEqual(client.ask("INCR", "a"), 1)
+        self.assertIn(b"main port of each node", client.call("CONFIG", "SET", "proxy-secret", "other").value)
 
     def test_one_shard(self):
         self.rotate(1)
