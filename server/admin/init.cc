@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "server/admin/certificates.h"
 #include "server/admin/handlers.h"
+#include "server/commands/letter_case.h"
 #include "server/replica/settings/settings_file.h"
 #include "server/tools/output_file.h"
 
@@ -22,6 +23,7 @@ namespace fs = std::filesystem;
 
 constexpr std::uint16_t kUsualPort = 6379;
 constexpr int kHttpPortOffset = 2000;
+constexpr int kPeerPortStep = 10000;
 
 struct Machine {
   std::string host;
@@ -38,13 +40,18 @@ struct Machine {
         address->host.starts_with('.') || address->host == "0.0.0.0" || address->host == "::") {
       return refusal(fmt::format("'{}' is not a machine's HOST, or HOST:PORT with a port up to 55535", text));
     }
-    return Machine{address->host, address->port};
+    return Machine{commands::lowercase(address->host), address->port};
   }
 
   [[nodiscard]] std::string address() const {
     return host.find(':') == std::string::npos ? fmt::format("{}:{}", host, port) : fmt::format("[{}]:{}", host, port);
   }
   [[nodiscard]] std::string folder() const { return port == kUsualPort ? host : fmt::format("{}-{}", host, port); }
+  [[nodiscard]] bool shares_a_port_with(const Machine& other) const {
+    const std::array own = ports();
+    return host == other.host && std::ranges::find_first_of(own, other.ports()) != own.end();
+  }
+  [[nodiscard]] std::array<int, 3> ports() const { return {port, port + kHttpPortOffset, port + kPeerPortStep}; }
   [[nodiscard]] bool is_loopback() const { return host.starts_with("127.") || host == "::1" || host == "localhost"; }
 };
 
@@ -77,8 +84,8 @@ class Setup {
 
   // Creates the secrets, the CA, the operator's credentials and the folder of the proxies.
   Status create(const std::vector<Machine>& machines, std::uint64_t proxy_port) {
-    Status done =
-        claim({"cluster-secret", "proxy-secret", "password", "ca.crt", "ca.key", "admin", "admin.crt", "admin.key"});
+    Status done = claim(
+        {"cluster-secret", "proxy-secret", "password", "ca.crt", "ca.key", "admin", "cli", "admin.crt", "admin.key"});
     for (const char* const name : kSecretFiles) {
       std::array<unsigned char, 32> bytes{};
       if (done && RAND_bytes(bytes.data(), bytes.size()) != 1) done = refusal("The system has no random numbers");
@@ -86,7 +93,8 @@ class Setup {
     }
     if (done) done = read_secrets();
     if (done) done = write_certificate(directory_ / "ca", "admin", directory_ / "admin");
-    if (done) done = write_admin_script(machines.front());
+    if (done) done = write_script("admin", "redraft-admin", machines.front());
+    if (done) done = write_script("cli", "redis-cli", machines.front());
     std::vector<std::string> nodes;
     nodes.reserve(machines.size());
     for (const Machine& machine : machines) nodes.push_back(machine.address());
@@ -157,16 +165,15 @@ class Setup {
     return done ? write_text(directory_ / folder / file, text) : done;
   }
 
-  Status write_admin_script(const Machine& first) {
-    Status written = write_text(
-        directory_ / "admin",
-        fmt::format(
-            "#!/bin/sh\n# Runs redraft-admin for this cluster. -h chooses another node.\n"
-            "here=$(dirname \"$0\")\nREDISCLI_AUTH=$(cat \"$here/password\") exec redraft-admin -h {} -p {} --tls \\\n"
-            "  --cacert \"$here/ca.crt\" --cert \"$here/admin.crt\" --key \"$here/admin.key\" \"$@\"\n",
-            first.host, first.port));
-    if (!written || chmod((directory_ / "admin").c_str(), S_IRWXU) == 0) return written;
-    return refusal("Cannot make the script admin executable");
+  Status write_script(const std::string& name, std::string_view program, const Machine& first) {
+    const std::string text = fmt::format(
+        "#!/bin/sh\n# Runs {0} for this cluster. -h chooses another node.\nhere=$(dirname \"$(readlink -f \"$0\")\")\n"
+        "REDISCLI_AUTH=$(cat \"$here/password\") exec {0} -h {1} -p {2} --tls \\\n"
+        "  --cacert \"$here/ca.crt\" --cert \"$here/admin.crt\" --key \"$here/admin.key\" \"$@\"\n",
+        program, first.host, first.port);
+    Status written = write_text(directory_ / name, text);
+    if (!written || chmod((directory_ / name).c_str(), S_IRWXU) == 0) return written;
+    return refusal(fmt::format("Cannot make the script {} executable", name));
   }
 
   fs::path directory_;
@@ -181,13 +188,22 @@ Result<std::vector<Machine>> parse_machines(const std::vector<std::string>& text
       end = std::min(list.find(',', begin), list.size());
       const Result<Machine> machine = Machine::parse(list.substr(begin, end - begin));
       if (!machine) return machine.error();
-      if (std::ranges::count(machines, machine->folder(), &Machine::folder) != 0) {
-        return refusal(machine->address() + " is named twice");
-      }
       machines.push_back(*machine);
     }
   }
   return machines;
+}
+
+Status check_ports(const std::vector<Machine>& machines) {
+  for (auto one = machines.begin(); one != machines.end(); ++one) {
+    for (auto other = machines.begin(); other != one; ++other) {
+      if (one->address() == other->address()) return refusal(one->address() + " is named twice");
+      if (!one->shares_a_port_with(*other)) continue;
+      return refusal(fmt::format("The ports of {} and {} collide: a node also uses its port plus {} and plus {}",
+                                 other->address(), one->address(), kHttpPortOffset, kPeerPortStep));
+    }
+  }
+  return Done{};
 }
 
 std::string place_lines(const std::vector<Machine>& machines, std::size_t position, std::string_view option,
@@ -213,8 +229,14 @@ Status write_setup(const Arguments& arguments, Console& console) {
   const std::string option = arguments.has("--join") ? "--join" : arguments.has("--meet") ? "--meet" : "";
   const Result<Machine> running = option.empty() ? machines->front() : Machine::parse(arguments.text(option));
   if (!running) return console.usage_error(running.error().message);
+  std::vector<Machine> named = *machines;
+  if (!option.empty()) named.push_back(*running);
+  if (const Status distinct = check_ports(named); !distinct) return console.usage_error(distinct.error().message);
   const std::string archive = arguments.text("--archive-dir");
   if (!archive.empty() && !archive.starts_with('/')) return console.usage_error("--archive-dir must begin with /");
+  if (archive.find_first_of("%\"\\\n") != std::string::npos) {
+    return console.usage_error("--archive-dir must not contain %, a double quote or a backslash, which systemd reads");
+  }
   const std::uint64_t proxy_port = arguments.number("--proxy-port", kUsualPort);
   if (proxy_port == 0 || proxy_port > UINT16_MAX) return console.usage_error("--proxy-port must be from 1 to 65535");
 

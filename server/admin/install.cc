@@ -170,7 +170,10 @@ Status install_setup(const Arguments& arguments, Console& console) {
   if (starts && done) done = run_program({"systemctl", "enable", files->unit});
   if (starts && done) done = run_program({"systemctl", "restart", files->unit});
   console.json().name("unit").text(files->unit).name("started").boolean(starts && done);
-  if (done) console.print(fmt::format("The service {} {}", files->unit, starts ? "is running" : "was not started"));
+  const std::string_view state = starts                        ? "is running"
+                                 : arguments.has("--no-start") ? "was not started"
+                                                               : "was not started, because systemd is not running";
+  if (done) console.print(fmt::format("The service {} {}", files->unit, state));
   return done;
 }
 

@@ -33,7 +33,10 @@ class Init(unittest.TestCase):
 
     def test_nothing_is_overwritten_and_a_failure_leaves_nothing(self):
         before = contents(self.setup)
-        for words, status in ((("127.0.0.9",), 1), (("127.0.0.9", "127.0.0.2", "--meet", "127.0.0.2"), 1),
+        for words, status in ((("127.0.0.9",), 1), (("127.0.0.9", "127.0.0.2", "--meet", "::1"), 1),
+                              (("127.0.0.9", "--join", "127.0.0.9"), 64), (("localhost", "LOCALHOST"), 64),
+                              (("::1", "[::1]:8379"), 64), (("127.0.0.9:17001", "127.0.0.9:7001"), 64),
+                              (("127.0.0.9", "--archive-dir", "/mnt/%d"), 64),
                               (("127.0.0.9", "127.0.0.9", "--meet", "127.0.0.2"), 64), (("../up",), 64),
                               (("127.0.0.9:60000",), 64), (("proxy", "--join", "127.0.0.2"), 1)):
             self.assertEqual(run("init", *words, "--dir", self.setup)[0], status, words)
@@ -92,6 +95,8 @@ class AsPrinted(unittest.TestCase):
             redraft-setup/admin shard rebalance
             for _ in {{1..300}}; do redraft-setup/admin status >status && break || sleep 0.2; done
             cat status
+            ln -s redraft-setup/cli link
+            ./link -h 10.0.0.2 CONFIG GET tls-cluster | grep -x yes
             ssh 10.0.0.9 redis-cli --askpass GET hello <redraft-setup/password""")
         self.assertRegex(output, r"(?s)OK\n.*127.0.1.4:6379 +follower.*The cluster is healthy.*world\n$")
         node = self.top / "127.0.1.1"
