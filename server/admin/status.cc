@@ -10,6 +10,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/proxies.h"
 #include "server/admin/secrets.h"
+#include "server/admin/trust.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
 
@@ -346,6 +347,7 @@ Status show_status(const Arguments& arguments, Console& console) {
   // Only this command judges the proxies, so that none of them keeps an operator from working on the nodes.
   std::vector<http::Problem> further = http::diagnose_proxies(proxies);
   if (shards) std::ranges::move(diagnose_secrets(*shards, proxies), std::back_inserter(further));
+  if (shards) std::ranges::move(diagnose_trust(*shards, proxies), std::back_inserter(further));
   for (http::Problem& problem : further) {
     if (problem.severity != Severity::kNote) health.state = std::max(health.state, Health::State::kDegraded);
     health.problems.push_back(std::move(problem));

@@ -1,5 +1,7 @@
 #include "server/net/tls/certificates.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <ctime>
 #include <filesystem>
@@ -121,8 +123,8 @@ void Certificates::finish_reload(std::optional<Loaded> loaded) {
   std::string error =
       loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
   // The other nodes have the same CAs, so they would refuse this process, or it them.
-  if (error.empty() && peers_by_tls(settings_) && context_ != nullptr && context_->trusts_itself() &&
-      !(*loaded->context)->trusts_itself()) {
+  if (error.empty() && peers_by_tls(settings_) && context_ != nullptr &&
+      !context_->outgoing_certificate().root.empty() && (*loaded->context)->outgoing_certificate().root.empty()) {
     error = "no CA in tls-ca-cert-file has signed the certificate. Keep both CAs there while you replace one";
   }
   if (error.empty()) {
@@ -144,6 +146,13 @@ void Certificates::show(replica::local::ProcessView& view) const {
   };
   view.server_certificate = shown(context_->server_certificate());
   if (context_->client_certificate()) view.client_certificate = shown(*context_->client_certificate());
+  constexpr std::size_t kCasShownMax = 16;
+  if (context_->trusted_cas().size() <= kCasShownMax) {
+    view.tls_trust =
+        fmt::format("server_ca={},client_ca={},trusted_cas={},checks_clients={:d}", context_->server_certificate().root,
+                    peers_by_tls(settings_) ? context_->outgoing_certificate().root : "",
+                    fmt::join(context_->trusted_cas(), "+"), client_auth_of(settings_) != ClientAuth::kNone);
+  }
   if (context_->ca_certificate()) view.ca_certificate = shown(*context_->ca_certificate());
 }
 

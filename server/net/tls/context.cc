@@ -17,6 +17,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/hex.h"
+
 namespace redraft::net::tls {
 namespace {
 
@@ -92,6 +94,38 @@ std::optional<Certificate> first_to_expire(const SSL_CTX* context) {
     if (!first || shown.ends_s < first->ends_s) first = std::move(shown);
   }
   return first;
+}
+
+std::string id_of_ca(const X509* certificate) {
+  std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
+  X509_pubkey_digest(certificate, EVP_sha256(), hash.data(), nullptr);
+  return to_hex(hash).substr(0, 8);
+}
+
+std::vector<std::string> ids_of_cas(const SSL_CTX* context) {
+  std::vector<std::string> ids;
+  const STACK_OF(X509_OBJECT)* all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+  for (int i = 0; i < sk_X509_OBJECT_num(all); ++i) {
+    if (const X509* certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i))) {
+      ids.push_back(id_of_ca(certificate));
+    }
+  }
+  return ids;
+}
+
+Certificate describe_own(SSL_CTX* context) {
+  X509* const certificate = SSL_CTX_get0_certificate(context);
+  Certificate described = describe(certificate);
+  STACK_OF(X509)* chain = nullptr;
+  const std::unique_ptr<X509_STORE_CTX, FreeBy<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
+  if (check != nullptr && SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain) == 1 &&
+      X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, chain) == 1 &&
+      X509_verify_cert(check.get()) == 1) {
+    chain = X509_STORE_CTX_get0_chain(check.get());
+    described.root = id_of_ca(sk_X509_value(chain, sk_X509_num(chain) - 1));
+  }
+  ERR_clear_error();
+  return described;
 }
 
 // OpenSSL parses a certificate's extensions at its first use, and publishes them with an atomic flag that
@@ -236,15 +270,16 @@ Result<std::unique_ptr<const Context>> Context::read(const Options& options) {
   if (context->server_ == nullptr) return invalid_input("Cannot create a TLS context: " + last_error());
   if (const Status configured = configure_server(context->server_.get(), options); !configured)
     return configured.error();
-  context->server_certificate_ = describe(SSL_CTX_get0_certificate(context->server_.get()));
   context->ca_certificate_ = first_to_expire(context->server_.get());
+  if (options.ca_cert_dir.empty()) context->trusted_cas_ = ids_of_cas(context->server_.get());
+  context->server_certificate_ = describe_own(context->server_.get());
   if (!options.client_cert_file.empty() && !options.client_key_file.empty()) {
     context->client_.reset(SSL_CTX_new(TLS_method()));
     if (context->client_ == nullptr) return invalid_input("Cannot create a TLS context: " + last_error());
     const KeyPair pair{options.client_cert_file, options.client_key_file, options.client_key_file_pass};
     if (const Status configured = configure(context->client_.get(), options, pair); !configured)
       return configured.error();
-    context->client_certificate_ = describe(SSL_CTX_get0_certificate(context->client_.get()));
+    context->client_certificate_ = describe_own(context->client_.get());
   }
   return std::unique_ptr<const Context>(std::move(context));
 }
@@ -301,19 +336,6 @@ std::string Context::expired(std::int64_t now_s) const {
     error = validity_error("tls-client-cert-file", *client_certificate_, now_s);
   }
   return error;
-}
-
-bool Context::trusts_itself() const {
-  SSL_CTX* const context = (client_ != nullptr ? client_ : server_).get();
-  X509* const certificate = SSL_CTX_get0_certificate(context);
-  STACK_OF(X509)* chain = nullptr;
-  const std::unique_ptr<X509_STORE_CTX, FreeBy<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
-  const bool is_trusted = certificate != nullptr && check != nullptr &&
-                          SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain) == 1 &&
-                          X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, chain) == 1 &&
-                          X509_verify_cert(check.get()) == 1;
-  ERR_clear_error();
-  return is_trusted;
 }
 
 }  // namespace redraft::net::tls

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 
@@ -63,6 +64,7 @@ struct Certificate {
   std::string serial = {};  // hexadecimal
   std::int64_t begins_s = 0;
   std::int64_t ends_s = 0;
+  std::string root = {};  // the id of the configured CA that has signed it, or empty if none has
 };
 
 // Certificates, keys and TLS settings as loaded from their files. A context is immutable: reloading creates a new one,
@@ -94,8 +96,12 @@ class Context {
   [[nodiscard]] const std::optional<Certificate>& ca_certificate() const { return ca_certificate_; }
   // Returns a sentence that names a certificate that is not valid at `now_s`, or an empty string if all are valid.
   [[nodiscard]] std::string expired(std::int64_t now_s) const;
-  // Returns true if the configured CAs have signed the certificate for outgoing connections.
-  [[nodiscard]] bool trusts_itself() const;
+  [[nodiscard]] const Certificate& outgoing_certificate() const {
+    return client_certificate_ ? *client_certificate_ : server_certificate_;
+  }
+  // Returns the ids of the trusted CAs, or nothing if there is a tls-ca-cert-dir. An id is a short hash of a public
+  // key.
+  [[nodiscard]] const std::vector<std::string>& trusted_cas() const { return trusted_cas_; }
 
  private:
   using UniqueContext = std::unique_ptr<SSL_CTX, FreeBy<SSL_CTX_free>>;
@@ -110,6 +116,7 @@ class Context {
   Certificate server_certificate_;
   std::optional<Certificate> client_certificate_;
   std::optional<Certificate> ca_certificate_;
+  std::vector<std::string> trusted_cas_;
 };
 
 // Returns OpenSSL's message for the last error on this thread, and clears the error.

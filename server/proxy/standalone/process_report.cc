@@ -39,6 +39,7 @@ std::string describe_process(const replica::Settings& settings, const replica::l
     if (left_s) first_s = std::min(first_s.value_or(*left_s), *left_s);
   }
   if (first_s) text += fmt::format(",certificate_expires_in_seconds={}", *first_s);
+  if (!process.tls_trust.empty()) text += "," + process.tls_trust;
   if (!process.tls_reload_error.empty()) text += ",tls_reload_error=" + report_value(process.tls_reload_error);
   return text;
 }

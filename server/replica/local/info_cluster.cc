@@ -235,6 +235,7 @@ void Info::tls() {
   show("tls_client_cert", view_.process.client_certificate);
   show("tls_ca_cert", view_.process.ca_certificate);
   number("tls_accepts_clients", view_.process.has_tls_client_port ? 1 : 0);
+  if (!view_.process.tls_trust.empty()) field("tls_trust", view_.process.tls_trust);
   if (!view_.process.tls_reload_error.empty()) field("tls_reload_error", view_.process.tls_reload_error);
 }
 

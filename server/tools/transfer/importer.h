@@ -32,10 +32,10 @@ class Importer {
   };
   struct Options {
     std::vector<std::string> paths;
-    client::Endpoint server;    // its change_timeout says how long to retry without progress
-    Progress progress = {};     // if set, it replaces the lines on standard output
-    bool partial = false;       // the files need not be those of a whole Redis Cluster
-    bool is_own_data = false;   // the files were made from a backup or an archive
+    client::Endpoint server;   // its change_timeout says how long to retry without progress
+    Progress progress = {};    // if set, it replaces the lines on standard output
+    bool partial = false;      // the files need not be those of a whole Redis Cluster
+    bool is_own_data = false;  // the files were made from a backup or an archive
     // A key must match one of them. With patterns, function libraries and indexes are left out.
     std::vector<std::string> patterns = {};
     Action action = Action::kReplace;
@@ -105,9 +105,9 @@ class Importer {
   std::uint64_t request_max_ = ~std::uint64_t{0};  // the size of the largest request that the server accepts
   std::map<std::string, double> evicted_before_;   // evicted_keys of each group when the import began
   std::chrono::steady_clock::time_point last_shown_;
-  std::uint64_t unshown_bytes_ = 0;  // that were imported since the progress was last printed
-  std::uint64_t added_ = 0;          // the total number of requests that were queued
-  bool is_at_end_ = false;           // of the files
+  std::uint64_t unshown_bytes_ = 0;   // that were imported since the progress was last printed
+  std::uint64_t added_ = 0;           // the total number of requests that were queued
+  bool is_at_end_ = false;            // of the files
   std::uint64_t found_at_retry_ = 0;  // keys that existed when their request was repeated
   Counts counts_;
 };

@@ -138,6 +138,7 @@ class Rotation(unittest.TestCase):
                 for change in (lambda: self.trust(0, 1), lambda: self.use_certificate(1), lambda: self.trust(1)):
                     with self.reloading():
                         change()
+                    self.assertNotIn("not trusted", self.problems())
                     self.fail_over()
                 for kind in ("cluster", "proxy"):
                     self.change_secret(kind)
@@ -165,6 +166,21 @@ class Rotation(unittest.TestCase):
         ask("leader", "transfer", at=self.first)
         self.assertEqual(client.ask("INCR", "a"), 1)
         self.assertIn(b"main port of each node", client.call("CONFIG", "SET", "proxy-secret", "other").value)
+
+    def test_status_names_a_proxy_that_has_missed_the_new_ca(self):
+        self.start(1)
+        self.proxy.stop()
+        shutil.copytree(self.folder / "live", self.folder / "forgotten")
+        self.proxy_file.write_text(self.proxy_file.read_text().replace("/live/", "/forgotten/"))
+        self.proxy.start()
+        wait_for(lambda: self.proxy.get("/readyz")[0] == 200, "ready proxy")
+        self.assertEqual(self.client().ask("INCR", "a"), 1)
+        self.trust(0, 1)
+        self.use_certificate(1)
+        proxy = f"the proxy at 127.0.0.1:{self.proxy.port}"
+        wait_for(lambda: f"not trusted by {proxy}" in self.problems(), "a proxy that refuses the nodes")
+        self.trust(1)
+        wait_for(lambda: self.problems().count(f"The CA of {proxy} is not trusted") == 3, "nodes that refuse it")
 
     def test_one_shard(self):
         self.rotate(1)
