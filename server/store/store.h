@@ -398,7 +398,7 @@ class Store {
   static constexpr std::size_t kWalkPiece = std::size_t{512} << 10;
   static constexpr std::size_t kWalkSlice = std::size_t{256} << 10;
 
-  // ---- Digest of everything replicated, equal on all nodes at the same index: 40 hex digits. Options mimic old releases.
+  // ---- Digest of everything replicated, equal on all nodes at one index: 40 hex digits. Options mimic old releases.
   [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false, bool with_own_records = false) const;
   [[nodiscard]] std::string digest_of(std::uint32_t db, std::string_view name) const;
 
