@@ -166,8 +166,8 @@ class Data(unittest.TestCase):
                 client.ask("DEL", *fill(client)[:500])
                 limit = int(raft_info(cluster.nodes[0])["raft_data_memory_max"])
                 for requests in (transaction(copying, ("GET", "other")), [copying]):
-                    reply = pipeline(client, requests)[-1]
-                    self.assertTrue(lacks_memory(reply) or not reply.is_error, reply.raw[:100])
+                    errors = [reply for reply in pipeline(client, requests) if reply.is_error]
+                    self.assertTrue(not errors or lacks_memory(errors[0]), [error.raw[:100] for error in errors])
                 client.ask("DEL", "k")
                 wait_for(lambda: client.ask("SAVE") and
                          int(raft_info(cluster.nodes[0])["raft_data_memory_max"]) > limit + 100 * MB, "higher limit")
