@@ -96,7 +96,9 @@ void HealthCheck::measure() {
   const bool is_idle = 100 * busy_us < kIdleMax_percent * elapsed_us && own_.process_percent < kIdleMax_percent;
   if (own_.overloaded || !is_idle) idle_since_us_ = now_us;
 
+  // A finding from before a long turn of this node is outdated. A proxy that still fails causes a new one.
   unreachable_leader_ = host.take_unreachable_leader();
+  if (elapsed_us > kProxiesSilent_us) unreachable_leader_ = 0;
   if (const std::optional<std::uint64_t> percent = host.take_cpu_trial()) {
     trial_percent_ = *percent;
     trial_ended_us_ = now_us;
