@@ -233,6 +233,23 @@ void require_error_without_progress(Stage& stage) {
   stage.require(client.received().back().type == resp::Reply::Type::kError, "a dropped request succeeds");
 }
 
+// A follower's relay fails to reach the leader while the follower's event loop stands still. No proxy is left
+// afterwards.
+void report_outdated_finding(Stage& stage) {
+  Shard& shard = *stage.shuffled_shards()[0];
+  stage.wait(3 * kOneSecond_us);
+  Node& leader = *stage.main_port(shard).node;
+  const raft::Term term = leader.replica().raft()->term();
+  Node& follower = *shard.nodes()[shard.nodes().front().get() == &leader ? 1 : 0];
+  stage.count_fault(FaultKind::kPause);
+  follower.pause(/*in_turn=*/false);
+  follower.relays->unreachable_leader = leader.id();
+  stage.wait(stage.random.between(3, 8) * kOneSecond_us);
+  follower.resume();
+  stage.wait(8 * kOneSecond_us);
+  stage.require(leader.replica().raft()->term() == term, "an outdated finding replaces the leader");
+}
+
 }  // namespace
 
 // One machine is slow or lossy. Clients get no error and have their rate back, and only a sick leader is replaced.
@@ -282,6 +299,7 @@ void play_degraded_path(Stage& stage) {
 
 // No leader changes because of load, distance, a proxy's own network, or a fault that all machines share.
 void play_healthy_leader(Stage& stage) {
+  if (stage.random.chance(1, 8)) return report_outdated_finding(stage);
   LoadedShard loaded(stage);
   Random& random = stage.random;
   const bool has_distant_node = stage.cluster.plan.first_node_delay_us != 0;
