@@ -155,11 +155,11 @@ using ShardVisitor = std::function<Status(DrillNode&, const RestoreSummary&, boo
 Status visit_shards(RestoreSource& source, const std::string& directory, Console& console, const ShardVisitor& visit) {
   const std::uint32_t lone = source.lone_shard();
   const Result<RestorePlan> plan = lone != 0 ? RestorePlan{0, {{lone}}} : source.plan();
-  if (!plan) return Error{plan.error().code, "Restore failed: " + plan.error().message};
+  if (!plan) return plan.error();
   const RestoreDestination to{.directory = directory + "/data", .needs_no_login = true};
   for (const RestorePlan::Shard& shard : plan->shards) {
     const auto restored = lone != 0 ? source.restore_alone(lone, to) : source.restore(shard.number, to);
-    if (!restored) return Error{restored.error().code, "Restore failed: " + restored.error().message};
+    if (!restored) return restored.error();
     console.progress_bar("Loading")(0, 0);
     std::optional<DrillNode> node(directory);
     Status visited = node->start();
@@ -185,9 +185,10 @@ Status restore_and_count(RestoreSource& source, const std::string& directory, Co
     const Result<std::string> metrics = node.get("/metrics");
     return metrics ? add_key_counts(*metrics, counts) : metrics.error();
   };
-  Status counted = visit_shards(source, directory, console, count);
-  if (counted) report_keys(counts, has_one_shard ? "The restored node has" : "The restored nodes have", console);
-  return counted;
+  const Status counted = visit_shards(source, directory, console, count);
+  if (!counted) return Error{counted.error().code, "Restore failed: " + counted.error().message};
+  report_keys(counts, has_one_shard ? "The restored node has" : "The restored nodes have", console);
+  return Done{};
 }
 
 }  // namespace

@@ -120,6 +120,18 @@ class Undo(unittest.TestCase):
         self.assertIn("no matching key",
                       ask("import", self.folder / "dump.rdb", "--match", "c", at=self.node, status=1)["error"])
 
+    def test_a_corrupt_backup_imports_nothing(self):
+        self.start(1)
+        self.client.ask("SET", "a", "a" * 100)
+        backup = self.folder / "backup"
+        ask("backup", backup, at=self.node)
+        self.client.ask("DEL", "a")
+        backup.write_bytes(backup.read_bytes()[:-20])
+        error = ask("import", backup, "--yes", at=self.node, status=None)["error"]
+        self.assertIn("Nothing was imported", error)
+        self.assertNotIn("Restore", error)
+        self.assertEqual(self.client.ask("DBSIZE"), 0)
+
     def test_log_says_that_newer_entries_are_not_archived(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         with Cluster(1, options=("--archive-dir", folder)) as cluster, cluster.connect() as client:
