@@ -66,9 +66,10 @@ std::span<const Command> all_commands() {
        show_status},
       {"init",
        "Write the configuration, secrets and certificates of a new cluster",
-       "DIR gets a folder for each machine and one for the proxies, which `install` puts in place. The script "
-       "DIR/admin runs this program with the cluster's address and credentials. Nothing is overwritten. Keep DIR "
-       "private: it has the secrets and the CA's key, with which --join and --meet add machines later.",
+       "DIR gets a folder for each machine and one for the proxies, which `install` puts in place. The scripts "
+       "DIR/admin and DIR/cli run this program and redis-cli with the cluster's address and credentials. Nothing is "
+       "overwritten. Keep DIR private: it has the secrets and the CA's key, with which --join and --meet add machines "
+       "later.",
        {{"ADDRESS", {}, "HOST or HOST:PORT of each machine. The default port is 6379.", kOneOrMore},
         {"--dir", "DIR", "Where the files go. The default is redraft-setup."},
         {"--archive-dir", "PATH", "The directory on the machines in which the nodes archive a week of writes."},
