@@ -30,7 +30,7 @@ Status check_ports(const replica::Settings& settings, bool is_proxy) {
   }
   if (is_proxy || values.peer_port != 0 || values.main_port() == 0) return Done{};
   const bool needs_peers = values.initial_cluster.size() > 1 || !values.join.empty() || !values.meet.empty();
-  const unsigned peer_port = values.main_port() + 10000U;
+  const unsigned peer_port = values.main_port() + replica::kPeerPortOffset;
   if (needs_peers && peer_port > 65535) return refusal("peer-port must be given, since port + 10000 is above 65535");
   const auto taken = directives.find(std::to_string(peer_port));
   // A single node does without its peer port if that is taken, but opens it before the HTTP and proxy ports.

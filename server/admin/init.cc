@@ -23,7 +23,6 @@ namespace fs = std::filesystem;
 
 constexpr std::uint16_t kUsualPort = 6379;
 constexpr int kHttpPortOffset = 2000;
-constexpr int kPeerPortStep = 10000;
 
 struct Machine {
   std::string host;
@@ -51,7 +50,9 @@ struct Machine {
     const std::array own = ports();
     return host == other.host && std::ranges::find_first_of(own, other.ports()) != own.end();
   }
-  [[nodiscard]] std::array<int, 3> ports() const { return {port, port + kHttpPortOffset, port + kPeerPortStep}; }
+  [[nodiscard]] std::array<int, 3> ports() const {
+    return {port, port + kHttpPortOffset, port + replica::kPeerPortOffset};
+  }
   [[nodiscard]] bool is_loopback() const { return host.starts_with("127.") || host == "::1" || host == "localhost"; }
 };
 
@@ -200,7 +201,7 @@ Status check_ports(const std::vector<Machine>& machines) {
       if (one->address() == other->address()) return refusal(one->address() + " is named twice");
       if (!one->shares_a_port_with(*other)) continue;
       return refusal(fmt::format("The ports of {} and {} collide: a node also uses its port plus {} and plus {}",
-                                 other->address(), one->address(), kHttpPortOffset, kPeerPortStep));
+                                 other->address(), one->address(), kHttpPortOffset, replica::kPeerPortOffset));
     }
   }
   return Done{};

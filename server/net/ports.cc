@@ -102,7 +102,8 @@ Status Ports::try_settings(std::span<const std::string_view> changed) {
   }
   close_ports_except(std::array{values.port, values.tls_port});
   if (std::exchange(addresses_, values.bind) != values.bind) warn_of_unmoved_ports();
-  if (peer_port_ == 0 || values.peer_port != 0 || peer_port_ == values.main_port() + 10000U) return Done{};
+  if (peer_port_ == 0 || values.peer_port != 0 || peer_port_ == values.main_port() + replica::kPeerPortOffset)
+    return Done{};
   return settings_.set("peer-port", std::to_string(peer_port_));
 }
 
@@ -193,7 +194,7 @@ Result<std::string> Ports::listen_to_proxy() {
 // that is in use or a missing secret does not prevent startup.
 void Ports::listen_for_joining_nodes() {
   const replica::Values& values = settings_.values();
-  const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + 10000U;
+  const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + replica::kPeerPortOffset;
   if (values.main_port() == 0 || port > std::numeric_limits<std::uint16_t>::max()) return;
   if (const Status listening = listen_to_peers(); !listening.ok()) {
     say::notice("No other node can join this one: {}", listening.error().message);
@@ -210,7 +211,7 @@ Status Ports::listen_to_peers() {
     return Error{ErrorCode::kInvalid,
                  "cluster-secret must be set on all nodes, since the peer port is not bound to loopback only"};
   }
-  const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + 10000U;
+  const unsigned port = values.peer_port != 0 ? values.peer_port : values.main_port() + replica::kPeerPortOffset;
   if (port > std::numeric_limits<std::uint16_t>::max()) {
     return Error{ErrorCode::kInvalid, "The peer port (port + 10000) exceeds 65535: choose another port or --peer-port"};
   }

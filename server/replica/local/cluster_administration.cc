@@ -11,8 +11,6 @@
 namespace redraft::replica::local {
 namespace {
 
-constexpr std::int64_t kPeerPortOffset = 10000;
-
 // Parses the arguments of ADDSLOTS or ADDSLOTSRANGE, or replies with Redis's error.
 std::optional<store::SlotSet> slots_to_add(LocalContext& context, bool as_ranges) {
   const auto fail = [&](const std::string& error) {

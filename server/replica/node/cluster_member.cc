@@ -187,7 +187,7 @@ MemberAddress ClusterMember::own_address() const {
   if (own.host.empty()) {
     own.host = own_host_is_guessed() ? "127.0.0.1" : bound_host(values);
     own.port = values.main_port();
-    own.peer_port = values.peer_port != 0 ? values.peer_port : static_cast<std::uint16_t>(own.port + 10000);
+    own.peer_port = values.peer_port != 0 ? values.peer_port : static_cast<std::uint16_t>(own.port + kPeerPortOffset);
     // Prefer the host recorded in the Raft configuration to a guessed one, so that a restart with fewer settings does
     // not change this node's address.
     const raft::Member* recorded =

@@ -49,7 +49,7 @@ bool AdvertisedAddress::switch_if_unreachable(const LinkTable& table, Time now) 
   const Values& values = settings_.values();
   MemberAddress here{bound_host(values), values.main_port(), values.peer_port};
   if (here.host.empty()) here.host = link_host_;
-  if (here.peer_port == 0) here.peer_port = static_cast<std::uint16_t>(here.port + 10000);
+  if (here.peer_port == 0) here.peer_port = static_cast<std::uint16_t>(here.port + kPeerPortOffset);
   if (values.announce_port != 0) here.port = values.announce_port;
   if (values.announce_bus_port != 0) here.peer_port = values.announce_bus_port;
   const MemberAddress& next = current_ == here ? configured_ : here;

@@ -50,7 +50,7 @@ bool is_hostname(std::string_view host) {
 
 std::string peer_port_hint(const MemberAddress& address, std::string_view reason) {
   const auto says = [reason](std::string_view words) { return reason.find(words) != std::string_view::npos; };
-  if (address.peer_port != address.port + 10000 || !(says("connection refused") || says("no leader answers")))
+  if (address.peer_port != address.port + kPeerPortOffset || !(says("connection refused") || says("no leader answers")))
     return {};
   return ". If that node has a peer-port, or " + std::to_string(address.port) +
          " is its tls-port, name its peer port too";

@@ -230,7 +230,7 @@ std::optional<InitialMember> parse_join(std::string_view text) {
   if (at < text.size()) {
     member.peer_port = port_of(text.substr(at + 1));
   } else if (member.port <= 55535) {
-    member.peer_port = static_cast<std::uint16_t>(member.port + 10000);
+    member.peer_port = static_cast<std::uint16_t>(member.port + kPeerPortOffset);
   }
   if (member.port == 0 || member.peer_port == 0) return std::nullopt;
   return member;

@@ -264,7 +264,7 @@ Result<std::string> members(Words words) {
         integer_of(address.substr(colon + 1, at == std::string_view::npos ? at : at - colon - 1));
     if (!port || *port < 1 || *port > 65535) return bad(member, "has no port between 1 and 65535");
     const std::optional<std::int64_t> peer_port =
-        at == std::string_view::npos ? *port + 10000 : integer_of(address.substr(at + 1));
+        at == std::string_view::npos ? *port + kPeerPortOffset : integer_of(address.substr(at + 1));
     if (!peer_port || *peer_port < 1 || *peer_port > 65535) return bad(member, "has no peer port between 1 and 65535");
     if (*port == *peer_port) return bad(member, "uses one port twice");
     const std::string peer = std::string(host) + ":" + std::to_string(*peer_port);

@@ -10,6 +10,8 @@
 
 namespace redraft::replica {
 
+inline constexpr int kPeerPortOffset = 10000;  // from the client port, unless peer-port is set
+
 enum class AppendFsync : std::uint8_t { kAlways, kEverysec, kNo };
 enum class ReadMode : std::uint8_t { kReadIndex, kLease, kStale };
 

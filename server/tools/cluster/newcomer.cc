@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "resp/number.h"
+#include "server/replica/settings/settings_values.h"
 #include "server/tools/console.h"
 
 namespace redraft::tools {
@@ -46,7 +47,7 @@ Status Newcomer::ask_peer_port(client::Client& client) {
     peer_port = *port;
     return Done{};
   }
-  peer_port = fmt::format("{:.0f}", info->number("tcp_port") + 10000);
+  peer_port = fmt::format("{:.0f}", info->number("tcp_port") + replica::kPeerPortOffset);
   return Done{};
 }
 
