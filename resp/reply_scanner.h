@@ -16,6 +16,8 @@ class ReplyScanner {
   // Call between two replies. If the next reply is an array, its header and each element count as separate replies.
   void split_next_array() { splits_ = true; }
   [[nodiscard]] bool ended() const { return values_left_ == 0; }
+  // Returns how many bytes of a bulk string that has begun are still to come.
+  [[nodiscard]] std::uint64_t needed() const { return body_left_; }
 
  private:
   enum class At : std::uint8_t { kType, kLine, kBody };

@@ -190,6 +190,7 @@ void ProxyClient::exchange() {
 void ProxyClient::write_output() {
   if (client_gone_) return side().output().clear();
   const bool begins_write = !is_writing();
+  if (begins_write) write_buffer_size_ = side().output().size();
   client_->write(side().output());
   if (begins_write) write_size_ = client_->unsent();
 }
@@ -207,7 +208,7 @@ bool ProxyClient::write_messages() {
 bool ProxyClient::count_memory() {
   if (done_) return false;
   const std::size_t kept = is_active_ ? upstream_.memory.idle_buffer_max() : 0;
-  MemoryUse use{.replies = client_->unsent()};
+  MemoryUse use{.replies = is_writing() ? write_buffer_size_ : 0};
   for_each_leader([&](LeaderConnection& leader) { leader.proxied().trim_and_count(kept, use); });
   if (router_) router_->trim_and_count(kept, use);
   // A client that does not read must not keep the others from their turns.
@@ -226,6 +227,7 @@ bool ProxyClient::count_memory() {
 void ProxyClient::apply_limits() {
   const ProxiedConnection::Limits limits{.whole_reply_max = upstream_.memory.whole_reply_max(),
                                          .forwards_long_request = memory_.requests().is_turn(),
+                                         .has_reply_turn = memory_.replies().is_turn(),
                                          .sends_in_steps = upstream_.memory.is_short()};
   if (router_) router_->set_forwards_long_request(limits.forwards_long_request);
   for_each_leader([&](LeaderConnection& leader) {

@@ -101,7 +101,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   LeaderConnection own_;
   std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;
-  std::size_t write_size_ = 0;  // the unsent bytes when the present write began
+  std::size_t write_size_ = 0;         // the unsent bytes when the present write began
+  std::size_t write_buffer_size_ = 0;  // the socket keeps the whole buffer of that write until its last byte is sent
   ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};
   std::size_t last_unsent_ = 0;
   std::uint64_t unstalled_ms_ = 0;

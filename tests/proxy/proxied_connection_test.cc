@@ -361,6 +361,25 @@ TEST_F(ProxiedConnectionTest, ALongReplyIsSuppressedToo) {
   EXPECT_EQ(proxied_.client().output(), "+PONG\r\n");
 }
 
+TEST_F(ProxiedConnectionTest, ALongReplyAsksForItsAnnouncedSizeUpToTheLimit) {
+  settle();
+  ask({"GET", "x"});
+  proxied_.set_limits({.whole_reply_max = 0});
+  const auto count = [this] {
+    MemoryUse use;
+    proxied_.trim_and_count(0, use);
+    return use;
+  };
+  proxied_.from_leader("$50000\r\n" + std::string(40'000, 'x'));
+  EXPECT_EQ(count().partial_replies, 40'008U);
+  EXPECT_EQ(count().expected_replies, 50'010U);
+  proxied_.from_leader(std::string(10'000, 'x') + "\r\n");
+  EXPECT_EQ(count().expected_replies, 0U);
+  ask({"GET", "x"});
+  proxied_.from_leader("$500000000\r\n" + std::string(40'000, 'x'));
+  EXPECT_EQ(count().expected_replies, ProxiedConnection::kWholeMax);
+}
+
 TEST_F(ProxiedConnectionTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
   settle();
   ask({"INCR", "x"});

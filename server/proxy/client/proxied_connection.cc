@@ -76,6 +76,21 @@ void ProxiedConnection::set_limits(const Limits& limits) {
   const bool gets_turn = limits.forwards_long_request && !limits_.forwards_long_request;
   limits_ = limits;
   if (gets_turn) send_requests();
+  // A buffer that doubles is copied each time, and leaves freed blocks of all sizes, which the allocator keeps.
+  if (limits.has_reply_turn) grow_buffer(stream_.partial, expected_reply());
+}
+
+// Returns the size above which the client gets a reply as it arrives.
+std::size_t ProxiedConnection::collected_max() const {
+  const bool wants_whole = session_.active() || routed_ || position_.expects_message();
+  return std::max(kWholeMax, wants_whole ? limits_.whole_reply_max : 0);
+}
+
+// Returns the least size to which the buffer of the incomplete reply will grow.
+std::size_t ProxiedConnection::expected_reply() const {
+  const std::size_t size = stream_.partial.size();
+  if (!collects_long_reply()) return size;
+  return std::max(size, std::min<std::size_t>(size + stream_.scanner.needed(), collected_max()));
 }
 
 // Returns the least size of the incomplete request if that is long, and nothing else keeps it from being sent or
@@ -97,6 +112,7 @@ void ProxiedConnection::trim_and_count(std::size_t kept, MemoryUse& use) {
   (long_request != 0 ? use.partial_request : use.requests) += requests_.size();
   use.requests += stream_.output.size();
   use.partial_replies += stream_.partial.size();
+  use.expected_replies += expected_reply();
   use.replies += client_.output().size();
   use.state += sent_.memory() + answered_.memory();
   use.to_copy += sent_.memory() + answered_.memory() + (routed_ && !passes_parts_ ? stream_.partial.size() : 0);
@@ -265,9 +281,8 @@ bool ProxiedConnection::from_leader(std::string_view bytes) {
         collected_ = std::exchange(stream_.partial, {});
         take(collected_);
         std::string().swap(collected_);
-      } else {
-        const bool wants_whole = session_.active() || routed_ || position_.expects_message();
-        if (stream_.partial.size() > std::max(kWholeMax, wants_whole ? limits_.whole_reply_max : 0)) begin_passing();
+      } else if (stream_.partial.size() > collected_max()) {
+        begin_passing();
       }
     }
   }

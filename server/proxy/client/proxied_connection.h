@@ -86,6 +86,7 @@ class ProxiedConnection {
     std::size_t whole_reply_max = SIZE_MAX;
     // The beginning of a long request waits for the client's turn. A leader that has it would wait for the rest.
     bool forwards_long_request = true;
+    bool has_reply_turn = false;  // the incomplete reply may take all the memory that it has announced
     bool sends_in_steps = false;  // the requests are not copied to `to_leader` all at once
   };
   void set_limits(const Limits& limits);
@@ -308,6 +309,8 @@ class ProxiedConnection {
   [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   [[nodiscard]] std::string_view next_to_parse();
   [[nodiscard]] std::size_t size_of_long_request() const;
+  [[nodiscard]] std::size_t collected_max() const;
+  [[nodiscard]] std::size_t expected_reply() const;
   void send_unfinished();
   [[nodiscard]] bool send(Arguments arguments, std::string_view raw);
   [[nodiscard]] Request describe(const commands::Command& command, Arguments arguments, std::size_t size,

@@ -13,7 +13,7 @@ constexpr std::size_t kClientOverhead = std::size_t{8} << 10;
 constexpr std::size_t kManyClients = 256;  // their names and subscriptions matter, which no MemoryUse counts
 
 // Even a large machine collects no more replies at once than this.
-constexpr std::size_t kReplyBudgetMax = std::size_t{16} << 20;
+constexpr std::size_t kReplyBudgetMax = std::size_t{32} << 20;
 constexpr std::size_t kWholeReplyMax = std::size_t{64} << 20;
 constexpr std::size_t kIdleBuffersMax = std::size_t{8} << 20;
 constexpr std::size_t kExtraCreditMax = std::size_t{8} << 20;
@@ -53,7 +53,7 @@ bool ClientMemory::Account::set(const MemoryUse& use) {
   has_collected_ = use.partial_replies > kLongMessage || (has_collected_ && use.replies != 0);
   const std::size_t counted_max = memory.is_short_ ? SIZE_MAX : has_collected_ ? memory.replies_.budget() / 4 : 0;
   const std::size_t unread = std::min(use.replies, counted_max);
-  replies_.set(use.partial_replies, use.partial_replies > kLongMessage ? use.partial_replies : 0, unread);
+  replies_.set(use.partial_replies, use.partial_replies > kLongMessage ? use.expected_replies : 0, unread);
   const std::size_t held = use.held();
   const std::size_t growth = held + use.idle - std::min(held + use.idle, held_ + idle_);
   memory.held_ += held - std::exchange(held_, held);

@@ -15,6 +15,7 @@ struct MemoryUse {
   std::size_t expected_request = 0;  // the least that this request will need
   std::size_t requests = 0;          // all others, until they are answered
   std::size_t partial_replies = 0;   // until the rest has come from the leaders
+  std::size_t expected_replies = 0;  // the least that they will need
   std::size_t replies = 0;           // until the client has read them
   std::size_t state = 0;             // the open transaction and the watched keys
   // These are not part of `held`.

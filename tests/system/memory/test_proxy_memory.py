@@ -72,6 +72,15 @@ class OneShard(unittest.TestCase):
             self.assertEqual(set(all_at_once(proxy.port, 200, [("GET", "value")])), {bulk_size(size)})
         self.assertLess(peak(proxy) - before, 100 * MB)
 
+    def test_a_reply_counts_whole_until_it_is_read(self):
+        proxy = self.start_proxy(megabytes=None)
+        self.store(30 * MB)
+        with proxy.connect() as client:
+            client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 256 * KB)
+            client.send("GET", "value")
+            client.file.read(10 * MB)
+            wait_for(lambda: proxy.metrics()["redraft_proxy_buffered_bytes"] >= 30 * MB, "the whole reply")
+
     def test_clients_that_are_read_one_after_another_are_all_answered(self):
         proxy = self.start_proxy()
         self.store(MB)
