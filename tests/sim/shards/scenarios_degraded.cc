@@ -233,8 +233,8 @@ void require_error_without_progress(Stage& stage) {
   stage.require(client.received().back().type == resp::Reply::Type::kError, "a dropped request succeeds");
 }
 
-// A follower's relay fails to reach the leader while the follower's event loop stands still. No proxy is left
-// afterwards.
+// A follower's relay fails to reach the leader once, while the follower's event loop is blocked. The follower must not
+// report that failure seconds later, because the leader would then transfer its leadership.
 void report_outdated_finding(Stage& stage) {
   Shard& shard = *stage.shuffled_shards()[0];
   stage.wait(3 * kOneSecond_us);
