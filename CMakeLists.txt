@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(redraft VERSION 0.6.0 LANGUAGES C CXX)
+project(redraft VERSION 0.7.0 LANGUAGES C CXX)
 
 option(BUILD_TESTING "build the tests, which need GoogleTest" ON)
 if(NOT CMAKE_BUILD_TYPE)

@@ -131,7 +131,6 @@ enum class Feature : std::uint8_t {
   kStandaloneProxy = 5,       // Nodes accept a standalone proxy.
   kTokenOffset = 5,           // A group that replaces another adds an offset to its fencing tokens.
 
-  // This level is not released, so changes to stored results belong here.
   kAtomicScripts = 6,  // A script or transaction that the server ends is undone. Its limits follow the data and the
                        // machines (script_meter.h).
   kScriptInputs = 6,   // Scripts get true results from TIME, PUBLISH, PUBSUB and WAIT (store/script_inputs.h).
@@ -158,8 +157,16 @@ enum class Feature : std::uint8_t {
 
 namespace commands {
 // The levels as data, for the records of commands.
-enum FeatureLevel : std::uint8_t { kFirstLevel = 1, kSecondLevel, kThirdLevel, kFourthLevel, kFifthLevel, kSixthLevel };
-inline constexpr std::uint8_t kNewestLevel = kSixthLevel;
+enum FeatureLevel : std::uint8_t {
+  kFirstLevel = 1,
+  kSecondLevel,
+  kThirdLevel,
+  kFourthLevel,
+  kFifthLevel,
+  kSixthLevel,
+  kSeventhLevel,
+};
+inline constexpr std::uint8_t kNewestLevel = kSeventhLevel;
 }  // namespace commands
 
 }  // namespace redraft

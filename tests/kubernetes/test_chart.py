@@ -24,7 +24,7 @@ class GoodDays(Release):
         with Writes(self.connector()) as writes:
             self.follow("--set image.tag=TAG")
             self.await_healthy(6)
-            eventually(lambda: all(self.info(pod).get("raft_cluster_level") == "6" for pod in FIRST + SECOND), "level")
+            eventually(lambda: all(self.info(pod).get("raft_cluster_level") == "7" for pod in FIRST + SECOND), "level")
             writes.await_more()
         writes.check()
         self.assertNotIn("bootstrap", " ".join(job["metadata"]["name"] for job in self.jobs()))

@@ -20,7 +20,7 @@ TEST(LocalInfo, SectionsAndFields) {
         "master_repl_offset:91\r\n", "cluster_enabled:1\r\n", "\r\n\r\n# Keyspace\r\n", "raft_role:leader\r\n",
         "raft_term:7\r\n", "raft_leader_id:1\r\nraft_leader_addr:10.0.0.1:7001\r\n",
         "raft_commit_index:90\r\nraft_applied_index:89\r\nraft_last_index:91\r\nraft_snapshot_index:40\r\n",
-        "raft_nodes:3\r\n", "raft_level:6\r\nraft_cluster_level:1\r\n", "raft_commands_per_batch:0.00\r\n",
+        "raft_nodes:3\r\n", "raft_level:7\r\nraft_cluster_level:1\r\n", "raft_commands_per_batch:0.00\r\n",
         "raft_read_rounds_per_sec:0\r\n"}) {
     EXPECT_NE(standard.find(needed), std::string::npos) << needed;
   }

@@ -24,7 +24,7 @@ HERE = Path(__file__).resolve().parent
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 # By commit: the release and its feature level.
 RELEASES = {"76a1af7": ("0.1.0", 1), "e6c4ab9": ("0.2.0", 2), "78a8cbe9": ("0.3.0", 3), "80f68a09": ("0.4.0", 4),
-            "09372d40": ("0.5.0", 5)}
+            "09372d40": ("0.5.0", 5), "d6df3cc9": ("0.6.0", 6)}
 
 
 def setUpModule():

@@ -29,7 +29,7 @@ def level_of(node):
 
 
 class ShardedUpgrade(unittest.TestCase):
-    release = "09372d40"
+    release = "d6df3cc9"
 
     def setUp(self):
         _, self.old_level = RELEASES[self.release]
@@ -111,6 +111,10 @@ class ShardedUpgrade(unittest.TestCase):
             self.upgrade(node)
         wait_for(lambda: min(self.levels()) > self.old_level, "new level of all shards")
         self.check_data()
+
+
+class ShardedUpgradeFromLevel5(ShardedUpgrade):
+    release = "09372d40"
 
 
 class ShardedUpgradeFromLevel4(ShardedUpgrade):
