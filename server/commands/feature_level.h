@@ -146,6 +146,13 @@ enum class Feature : std::uint8_t {
 
   kChangeTimes = 6,  // A change of a setting or a user records its time (state/change_times.h).
   kTicketKey = 6,    // Tickets are signed with a stored key, and a login has one too (group/ticket_key.h).
+
+  // This level is not released, so changes to stored results belong here.
+  kFormerCredentials = 7,  // A change of users records what it has replaced (state/former_credentials.h).
+  kRenamesInScripts = 7,   // rename-command applies to the calls of scripts.
+  kRenewedProofs = 7,      // A node proves its secrets again on an open link when they change.
+  kRevocations = 7,        // CLIENT KILL revokes logins on all nodes (state/revocations.h). A login ticket names the
+                           // last revocation before it, and depends on the proxy's secret.
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

@@ -12,6 +12,7 @@
 #include "server/commands/memory/charged_execution.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/read_meter.h"
+#include "server/commands/renamed_commands.h"
 #include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/store/breather.h"
@@ -86,11 +87,21 @@ Called debug_in_script(ScriptHost& host, std::span<const std::string_view> argum
   return {};
 }
 
+// A logged script gets the names of the leader that has logged it. The source of REPLICAOF has its own.
+const store::RenamedCommands* renamed_commands_for(const Context& context, ScriptHost& host) {
+  if (!context.has(Feature::kRenamesInScripts) || context.from_source) return nullptr;
+  const bool asks_node = !context.applying && host.node() != nullptr;
+  const store::RenamedCommands& renamed =
+      asks_node ? host.node()->renamed_commands() : context.store.script_inputs().renamed_commands;
+  return renamed.empty() ? nullptr : &renamed;
+}
+
 }  // namespace
 
 ScriptCalls::ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags, bool read_only, ScriptMeter* meter)
     : context_(context),
       host_(host),
+      renamed_(renamed_commands_for(context, host)),
       read_only_(read_only || (flags & scripting::kNoWrites) != 0),
       allows_oom_((flags & scripting::kAllowOom) != 0),
       db_(context.db),
@@ -132,8 +143,9 @@ Called ScriptCalls::measure(Called called, std::string_view reply) {
 }
 
 // A node of an older release may run the same script, and does not know what is new.
-const Command* ScriptCalls::find(std::span<const std::string_view> arguments) const {
-  const Command* const command = find_command(arguments);
+const Command* ScriptCalls::find(std::span<const std::string_view>& arguments) {
+  const Command* const command =
+      renamed_ == nullptr ? find_command(arguments) : find_renamed_command(*renamed_, arguments, renamed_arguments_);
   return command != nullptr && command->level <= context_.level ? command : nullptr;
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/commands/context.h"
 #include "server/commands/script_host.h"
@@ -24,6 +25,9 @@ class ScriptCalls final : public scripting::Outside {
   void log(int level, std::string_view line) override;
   [[nodiscard]] bool go_on() override;
 
+  // Returns the command that a call means, or nullptr. If rename-command has given it another name, `arguments` then
+  // begin with the real one, and are valid until the next call.
+  [[nodiscard]] const Command* find(std::span<const std::string_view>& arguments);
   [[nodiscard]] std::uint32_t selected_db() const { return db_; }
   // If a command has reached a limit of memory and stopped the script: the error, without its '-'.
   [[nodiscard]] const std::string& limit_error() const { return limit_error_; }
@@ -31,7 +35,6 @@ class ScriptCalls final : public scripting::Outside {
   [[nodiscard]] bool last_call_was_unsupported() const { return is_unsupported_; }
 
  private:
-  [[nodiscard]] const Command* find(std::span<const std::string_view> arguments) const;
   Called check(const Command& command, std::span<const std::string_view> arguments);
   Called run(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
   Called call_elsewhere(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
@@ -43,6 +46,8 @@ class ScriptCalls final : public scripting::Outside {
 
   Context& context_;
   ScriptHost& host_;
+  const store::RenamedCommands* renamed_;  // null if every command has its own name
+  std::vector<std::string_view> renamed_arguments_;
   bool read_only_;
   bool allows_oom_;
   std::string refusal_;  // an answer's text

@@ -176,6 +176,7 @@ class ScriptHost {
     [[nodiscard]] virtual std::uint64_t script_memory() = 0;
     [[nodiscard]] virtual const store::SubscriberCounts& subscribers() const = 0;
     [[nodiscard]] virtual const store::SubscriberCounts& home_subscribers() const = 0;
+    [[nodiscard]] virtual const store::RenamedCommands& renamed_commands() const = 0;
   };
   void set_node(Node* node) { node_ = node; }
   [[nodiscard]] Node* node() { return node_; }  // may be null

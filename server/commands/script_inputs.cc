@@ -99,6 +99,7 @@ void change_script_inputs(Context& context) {
   inputs.last_time_us = std::max(inputs.last_time_us, change->read_time_us);
   inputs.memory_bytes = change->memory_bytes;
   inputs.quorum_replicas = change->quorum_replicas;
+  inputs.renamed_commands = change->renamed_commands;
 }
 
 // A read cannot know the times of the scripts in flight. It gets an odd time and they get even ones, so all differ.

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/store/script_inputs.h"
 
 // The answers that a script gets from outside the keyspace. A logged script gets them from the replicated
 // store::ScriptInputs, and a script that runs as a read from its own node. `context` is that of the script call.
@@ -18,8 +19,11 @@ struct ScriptInputChange {
   std::uint64_t quorum_replicas = 0;
   std::string_view subscribers = {};  // see store::read_count_changes
   std::string_view home_subscribers = {};
+  store::RenamedCommands renamed_commands = {};
 
-  void fields(auto& codec) { codec(read_time_us, memory_bytes, quorum_replicas, subscribers, home_subscribers); }
+  void fields(auto& codec) {
+    codec(read_time_us, memory_bytes, quorum_replicas, subscribers, home_subscribers, store::if_set(renamed_commands));
+  }
 };
 // Applies kScriptInputs.
 void change_script_inputs(Context& context);

@@ -67,19 +67,19 @@ std::uint64_t units_of(const Key& key) {
 
 }  // namespace
 
-std::string Store::digest(Breather& breather, bool with_replies, bool with_own_records) const {
+std::string Store::digest(Breather& breather, bool with_replies, OwnRecords counted) const {
   Digest digest;
   for (std::uint32_t db = 0; db < database_count(); ++db) {
     for_each_key(db, breather, [&](const Key& key) { digest.add(describe(db, key, true, breather)); });
   }
-  digest.add(describe_rest(with_replies, /*with_origin=*/false, with_own_records));
+  digest.add(describe_rest(with_replies, /*with_origin=*/false, counted));
   return digest.hex();
 }
 
 // A restore or a recovery records the groups that it replaces, and empties the records of node settings. DEBUG DIGEST
 // leaves that origin out, so that a copy has the digest of its source. It leaves out a cluster's own records too, which
 // differ between clusters of equal content. The audit must count all, as all releases do.
-std::string Store::describe_rest(bool with_replies, bool with_origin, bool with_own_records) const {
+std::string Store::describe_rest(bool with_replies, bool with_origin, OwnRecords counted) const {
   std::string rest;
   waiters_.encode(rest, false);
   scripts_.encode(rest);
@@ -87,7 +87,10 @@ std::string Store::describe_rest(bool with_replies, bool with_origin, bool with_
     const bool is_origin = name.ends_with("replaced-groups") || (name.starts_with("all-nodes:") && value.empty());
     const bool is_own =
         name == "restored-settings" || name == "all-nodes:ticket-key" || name == "all-nodes:change-times";
-    if (name == kMemoryBudget || (is_origin && !with_origin) || (is_own && !with_own_records)) continue;
+    const bool is_newer_own =
+        name == "restored-users" || name == "all-nodes:revocations" || name.starts_with("all-nodes:former-");
+    if (name == kMemoryBudget || (is_origin && !with_origin)) continue;
+    if ((is_own && counted != OwnRecords::kAll) || (is_newer_own && counted == OwnRecords::kNone)) continue;
     put_bytes(rest, name);
     put_bytes(rest, value);
   }
@@ -109,7 +112,7 @@ std::string Store::describe_rest(bool with_replies, bool with_origin, bool with_
 
 std::string Store::digest_of_rest(std::string_view more, bool with_replies) const {
   Digest digest;
-  digest.add(describe_rest(with_replies, /*with_origin=*/true, /*with_own_records=*/true));
+  digest.add(describe_rest(with_replies, /*with_origin=*/true, OwnRecords::kAll));
   digest.add(more);
   if (change_history_.is_replicated()) digest.add(change_history_.summary());
   if (!session_table_.empty()) digest.add(session_table_.encode(false));

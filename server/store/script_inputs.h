@@ -30,6 +30,10 @@ inline constexpr char kShardChannelPrefix = 's';
   return from.done();
 }
 
+// The lines of rename-command. Maps the name that clients use to the real command name, both in lower case. The real
+// name is empty if the client's name is disabled.
+using RenamedCommands = std::map<std::string, std::string, std::less<>>;
+
 // The inputs of logged scripts from outside the keyspace. The leader logs these values, so that every node gives the
 // script the same ones (docs/internals/decisions/0007-lua.md). They are replicated from feature level 6 on.
 struct ScriptInputs {
@@ -43,10 +47,12 @@ struct ScriptInputs {
   SubscriberCounts home_subscribers;  // at the home shard's leader, unless this is the home shard
   // The inputs that each rehearsed part has seen, which it gets again when it runs (UndoLog::repeat_input).
   std::map<AttemptId, std::string> rehearsed;
+  RenamedCommands renamed_commands;  // at the leader; from feature level 7 on
 
   [[nodiscard]] bool empty() const { return last_time_us == 0 && memory_bytes == 0 && rehearsed.empty(); }
   void fields(auto& codec) {
-    codec(last_time_us, memory_bytes, quorum_replicas, subscribers, home_subscribers, rehearsed);
+    codec(last_time_us, memory_bytes, quorum_replicas, subscribers, home_subscribers, rehearsed,
+          if_set(renamed_commands));
   }
 };
 

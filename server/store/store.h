@@ -399,7 +399,10 @@ class Store {
   static constexpr std::size_t kWalkSlice = std::size_t{256} << 10;
 
   // ---- Digest of everything replicated, equal on all nodes at one index: 40 hex digits. Options mimic old releases.
-  [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false, bool with_own_records = false) const;
+  // OwnRecords says which of the records that differ between clusters of equal content count.
+  enum class OwnRecords : std::uint8_t { kNone, kSinceLevel7, kAll };
+  [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false,
+                                   OwnRecords counted = OwnRecords::kNone) const;
   [[nodiscard]] std::string digest_of(std::uint32_t db, std::string_view name) const;
 
   // ---- Audit: the same a range at a time, in bounded work (architecture, section 6). The ranges of keys from
@@ -456,7 +459,7 @@ class Store {
                     const std::function<void(const Key&)>& visit) const;
   LongString& lengthen(std::uint32_t db, std::string_view name, std::string_view present, std::uint64_t deadline_ms);
   void free_database(Database& database, std::size_t& elements);
-  [[nodiscard]] std::string describe_rest(bool with_replies, bool with_origin, bool with_own_records) const;
+  [[nodiscard]] std::string describe_rest(bool with_replies, bool with_origin, OwnRecords counted) const;
   void write_store_record();
   void write_leaf(const Database& database, std::uint32_t slot, KeyTrie::Leaf& leaf);
   void walk_leaves(std::size_t bytes);

@@ -111,7 +111,7 @@ class TrialCalls final : public scripting::Outside, private Surroundings {
         declared_(declared.begin(), declared.end()),
         store_({.databases = real.store.database_count(), .hash_seed = real.store.hash_seed()}),
         context_{store_, *this, real.breather, real.reply, real.random},
-        calls_(with_database_of(real), host_, flags, real.command->is(kReadonly)) {
+        calls_(context_like(real), host_, flags, real.command->is(kReadonly)) {
     store_.set_feature_level(real.level);
     store_.set_setting(store::Store::kWallOffset, std::to_string(real.store.wall_offset_ms()));
     store_.begin_entry(1, real.store.clock_ms());
@@ -124,8 +124,9 @@ class TrialCalls final : public scripting::Outside, private Surroundings {
     return {.deleted_elsewhere = {elsewhere_.begin(), elsewhere_.end()}};
   }
 
-  Called call(std::span<const std::string_view> arguments, resp::Writer& reply) override {
-    const Command* const command = find_command(arguments);
+  Called call(std::span<const std::string_view> given, resp::Writer& reply) override {
+    std::span<const std::string_view> arguments = given;
+    const Command* const command = calls_.find(arguments);
     if (command != nullptr && arity_fits(*command, arguments.size())) {
       // A queued script may still move to the shard of its first key.
       const bool stays_with_key =
@@ -135,7 +136,7 @@ class TrialCalls final : public scripting::Outside, private Surroundings {
       if (needs_others_ || command->id == CommandId::kDebug) return {Called::Kind::kStop, {}};
       copy_keys(*command, arguments);
     }
-    return calls_.call(arguments, reply);
+    return calls_.call(given, reply);
   }
   bool may_call(std::span<const std::string_view> arguments, bool& known) override {
     return calls_.may_call(arguments, known);
@@ -145,7 +146,10 @@ class TrialCalls final : public scripting::Outside, private Surroundings {
   bool go_on() override { return calls_.go_on() && store_.used_memory() < kTrialMemoryMax; }
 
  private:
-  Context& with_database_of(const Context& real) {
+  Context& context_like(Context& real) {
+    if (const ScriptHost::Node* const node = commands::script_host(real).node()) {
+      store_.script_inputs().renamed_commands = node->renamed_commands();
+    }
     context_.db = real.db;
     context_.clock_ms = real.store.clock_ms();
     context_.index = 1;

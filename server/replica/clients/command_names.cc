@@ -3,6 +3,7 @@
 #include <array>
 
 #include "server/commands/letter_case.h"
+#include "server/commands/renamed_commands.h"
 #include "server/replica/proxy_link.h"
 
 namespace redraft::replica {
@@ -36,16 +37,14 @@ std::string CommandNames::own_name(const std::string& name) const {
 
 const commands::Command* CommandNames::find_renamed(Arguments& arguments,
                                                     std::vector<std::string_view>& storage) const {
-  const auto found = renamed_.find(commands::lowercase(arguments.front()));
   // The proxy port sends its own requests under their real names, and keeps its clients from sending those names.
   const bool is_of_proxy = arguments.size() > 2 && (commands::equals_ignoring_case(arguments[1], "proxied") ||
                                                     protocol::has_proxy_id(arguments[2]));
-  if (found == renamed_.end() || (is_of_proxy && found->first == "client")) return commands::find_command(arguments);
-  if (found->second.empty() || (is_of_proxy && found->second == "client")) return nullptr;
-  storage.assign(arguments.begin(), arguments.end());
-  storage.front() = found->second;
-  arguments = storage;
-  return commands::find_command(arguments);
+  if (is_of_proxy && commands::equals_ignoring_case(arguments.front(), "client")) {
+    return commands::find_command(arguments);
+  }
+  if (is_of_proxy && own_name(commands::lowercase(arguments.front())) == "client") return nullptr;
+  return commands::find_renamed_command(renamed_, arguments, storage);
 }
 
 std::string CommandNames::unknown(Arguments arguments) const {

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <functional>
-#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -10,11 +8,12 @@
 
 #include "base/result.h"
 #include "server/commands/command.h"
+#include "server/store/script_inputs.h"
 
 namespace redraft::replica {
 
 // Maps the command names that this node's clients use to the real ones, following rename-command in redis.conf. The
-// log, scripts and ACL rules always use the real names.
+// log and ACL rules always use the real names.
 class CommandNames {
  public:
   using Arguments = std::span<const std::string_view>;
@@ -30,6 +29,7 @@ class CommandNames {
   }
   // Returns the error for a command that was not found or lacks its subcommand.
   [[nodiscard]] std::string unknown(Arguments arguments) const;
+  [[nodiscard]] const store::RenamedCommands& renamed() const { return renamed_; }
 
  private:
   [[nodiscard]] Status rename(const std::string& name, const std::string& new_name);
@@ -38,9 +38,7 @@ class CommandNames {
   // Returns the real name for `name`, or an empty string if no command has that name on this node.
   [[nodiscard]] std::string own_name(const std::string& name) const;
 
-  // Maps the name that clients use to the real command name, both in lower case. The real name is empty if the client's
-  // name is disabled.
-  std::map<std::string, std::string, std::less<>> renamed_;
+  store::RenamedCommands renamed_;
 };
 
 }  // namespace redraft::replica

@@ -15,6 +15,7 @@ void ScriptInputSource::log_changes() {
   present.read_time_us = group_.state().scripts().read_time_us;
   present.own_version = own_.version();
   present.home_version = home_.version();
+  present.renames_commands = !renamed_.empty() && group_.supports(Feature::kRenamesInScripts);
   if (std::exchange(surveyed_us_, now_.monotonic_us) != now_.monotonic_us || present.memory_bytes == 0) {
     survey_members(present);
   }
@@ -22,8 +23,8 @@ void ScriptInputSource::log_changes() {
   const Values before = std::exchange(logged_, present);
   const std::string own = own_.changes_since(before.own_version, group_.state().breather());
   const std::string home = home_.changes_since(before.home_version, group_.state().breather());
-  const commands::ScriptInputChange change{present.read_time_us, present.memory_bytes, present.quorum_replicas, own,
-                                           home};
+  commands::ScriptInputChange change{present.read_time_us, present.memory_bytes, present.quorum_replicas, own, home};
+  if (present.renames_commands) change.renamed_commands = renamed_;
   group_.log(commands::CommandId::kScriptInputs, {"script-inputs", store::encode(change)});
 }
 

@@ -6,6 +6,7 @@
 
 #include "server/commands/script_host.h"
 #include "server/replica/clients/client_services.h"
+#include "server/replica/clients/command_names.h"
 #include "server/replica/subscribers/pubsub.h"
 
 namespace redraft::replica {
@@ -15,7 +16,11 @@ namespace redraft::replica {
 class ScriptInputSource final : public commands::ScriptHost::Node {
  public:
   ScriptInputSource(const ClientServices& services, const PubSub& pubsub)
-      : group_(services.group), peers_(services.peers), now_(services.now), own_(pubsub.history()) {}
+      : group_(services.group),
+        peers_(services.peers),
+        now_(services.now),
+        own_(pubsub.history()),
+        renamed_(CommandNames::of(services.settings.values().renamed_commands).value().renamed()) {}
 
   void log_changes();
   // Call it when the log may lack the earlier changes. The next script then logs all values.
@@ -27,6 +32,7 @@ class ScriptInputSource final : public commands::ScriptHost::Node {
   [[nodiscard]] std::uint64_t script_memory() override { return group_.machine_memory().script_bytes(); }
   [[nodiscard]] const store::SubscriberCounts& subscribers() const override { return own_.counts(); }
   [[nodiscard]] const store::SubscriberCounts& home_subscribers() const override { return home_.counts(); }
+  [[nodiscard]] const store::RenamedCommands& renamed_commands() const override { return renamed_; }
 
  private:
   struct Values {
@@ -35,6 +41,7 @@ class ScriptInputSource final : public commands::ScriptHost::Node {
     std::uint64_t home_version = 0;
     std::uint64_t memory_bytes = 0;
     std::uint64_t quorum_replicas = 0;
+    bool renames_commands = false;
 
     friend bool operator==(const Values&, const Values&) = default;
   };
@@ -44,6 +51,7 @@ class ScriptInputSource final : public commands::ScriptHost::Node {
   Peers& peers_;
   const Time& now_;
   const CountHistory& own_;
+  const store::RenamedCommands renamed_;
   CountHistory home_;
   Values logged_;
   std::uint64_t surveyed_us_ = 0;

@@ -435,8 +435,12 @@ std::vector<std::string> NodeActions::keys_in_slot(std::uint32_t slot, std::uint
 std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
-  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce),
-                               !node_.group().supports(Feature::kTicketKey));
+  using enum store::Store::OwnRecords;
+  const Group& group = node_.group();
+  const auto counted = group.supports(Feature::kRevocations) ? kNone
+                       : group.supports(Feature::kTicketKey) ? kSinceLevel7
+                                                             : kAll;
+  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce), counted);
 }
 
 std::string NodeActions::value_digest(std::uint32_t db, std::string_view key) {

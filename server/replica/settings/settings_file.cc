@@ -346,7 +346,7 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
   if (name == "rename-command" && words.size() == 3) {
     settings_.values_.renamed_commands.emplace_back(words[1], words[2]);
     if (seen_.insert(name).second) {
-      warn("applies only to commands that clients send to this node; scripts and ACL rules use the original names");
+      warn("applies only to this node's clients and their scripts, so put it on every node");
     }
     return {};
   }
