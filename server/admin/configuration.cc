@@ -103,6 +103,9 @@ Status check_settings(replica::Settings& settings, std::vector<std::string>& war
   if (!net::tls::wanted(settings)) return Done{};
   const auto context = net::tls::Context::read(net::tls::options_of(settings));
   if (!context) return refusal("Failed to configure TLS: " + context.error().message);
+  if (const std::string unfit = net::tls::unfit_for_node(**context, settings); !unfit.empty()) {
+    return refusal("TLS connections with other nodes would fail: " + unfit);
+  }
   const std::string expired =
       (*context)->expired(std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()));
   if (!expired.empty()) warnings.push_back(expired);

@@ -460,6 +460,10 @@ class Diagnosis {
           fmt::format("A certificate in {} {}.", directive, error),
           "New TLS connections that rely on the certificate fail. Install a valid one, or correct the clock.");
     }
+    if (const std::string_view error = info_.text("tls_role_error"); !error.empty()) {
+      add(Severity::kWarning, fmt::format("TLS connections with other nodes fail: {}.", error),
+          "Replace the certificate before you restart another node.");
+    }
     if (const std::string_view error = info_.text("tls_reload_error"); !error.empty()) {
       add(Severity::kWarning, fmt::format("The changed certificate files could not be loaded: {}.", error),
           "The node keeps the old certificates, and tries again every tls-auto-reload-interval.");

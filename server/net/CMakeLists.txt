@@ -1,5 +1,5 @@
 # TLS without sockets, which the proxy and the tools use too.
-add_library(net_tls tls/context.cc tls/codec.cc)
+add_library(net_tls tls/context.cc tls/codec.cc tls/roles.cc)
 target_link_libraries(net_tls PUBLIC warnings basics OpenSSL::SSL PRIVATE fmt::fmt)
 
 add_library(log log.cc log_line.cc)

@@ -42,6 +42,7 @@ struct ProcessView {
   CertificateView ca_certificate;
   bool has_tls_client_port = false;
   std::string tls_reload_error;  // why changed certificate files could not be loaded
+  std::string tls_role_error;    // why the certificates in use do not work between nodes
   std::string tls_trust;         // the ids of the CAs that it uses and trusts, as "name=value,..."
   std::string proxy_error;       // why the proxy port cannot serve new clients
 

@@ -43,13 +43,30 @@ bool names_files(std::span<const std::string_view> directives) {
 Certificates::Loaded Certificates::read_files(const Options& options) {
   // Record the files' state before reading them, so that a file that changes during the read is reloaded later.
   std::string files = state_of_files(options);
-  return {options, std::move(files), Context::read(options)};
+  Loaded loaded{options, std::move(files), Context::read(options)};
+  for (const Role role : {Role::kServer, Role::kNode, Role::kClient}) {
+    std::string error = loaded.context ? try_role(**loaded.context, role) : "";
+    if (!error.empty()) loaded.failures.emplace(role, std::move(error));
+  }
+  return loaded;
+}
+
+// A role in which the present certificates fail too is evidently not needed, unless it has just been turned on.
+std::string Certificates::objection_to(const Loaded& loaded, bool has_new_roles) const {
+  if (!loaded.context) return loaded.context.error().message;
+  for (const Role role : roles_of(settings_)) {
+    const auto failure = loaded.failures.find(role);
+    if (failure != loaded.failures.end() && (has_new_roles || !failures_.contains(role))) return failure->second;
+  }
+  return (*loaded.context)->expired(std::time(nullptr));
 }
 
 void Certificates::install(Loaded loaded) {
   options_ = std::move(loaded.options);
   files_ = std::move(loaded.files);
   context_ = std::move(loaded.context).value();
+  failures_ = std::move(loaded.failures);
+  unfit_ = failures_.empty() ? "" : unfit_for_node(*context_, settings_);
   reload_error_.clear();
 }
 
@@ -65,8 +82,8 @@ Status Certificates::read() {
     return Done{};
   }
   install(std::move(loaded));
-  if (const std::string expired = context_->expired(std::time(nullptr)); !expired.empty()) {
-    say::warning("Clients and peers may refuse TLS connections with this node: {}", expired);
+  if (const std::string why = unfit_.empty() ? context_->expired(std::time(nullptr)) : unfit_; !why.empty()) {
+    say::warning("Clients and peers may refuse TLS connections with this node: {}", why);
   }
   return Done{};
 }
@@ -77,17 +94,18 @@ Status Certificates::read_changed(std::span<const std::string_view> changed) {
   if (!wanted(settings_) && options.cert_file.empty()) {
     context_.reset();
     files_.clear();
+    failures_.clear();
+    unfit_.clear();
     reload_error_.clear();
     return Done{};
   }
-  if (context_ != nullptr && !new_names && options == options_) return Done{};
+  const bool has_new_roles = std::ranges::count(changed, "tls-cluster") != 0 && *settings_.find("tls-cluster") == "yes";
+  if (context_ != nullptr && !new_names && options == options_ && (!has_new_roles || failures_.empty())) return Done{};
   Loaded loaded = read_files(options);
   if (!loaded.context) return loaded.context.error();
-  // Check for expiry only if the files have changed. The certificate in use may have expired, and that must not block a
-  // change of other directives.
-  if (new_names || loaded.files != files_) {
-    const std::string expired = (*loaded.context)->expired(std::time(nullptr));
-    if (!expired.empty()) return Error{ErrorCode::kInvalid, expired};
+  // The certificate in use may have expired, and that must not block a change of other directives.
+  if (new_names || loaded.files != files_ || (has_new_roles && !loaded.failures.empty())) {
+    if (std::string why = objection_to(loaded, has_new_roles); !why.empty()) return invalid_input(std::move(why));
   }
   install(std::move(loaded));
   return Done{};
@@ -102,7 +120,7 @@ void Certificates::watch_files() {
   if (interval == 0 || ++seconds_ < interval || reloading_) return;
   seconds_ = 0;
   std::vector<Reload> request(1, Reload{options_of(settings_), files_});
-  if (request.front().options.cert_file.empty()) return;
+  if (request.front().options.cert_file.empty() && context_ == nullptr) return;
   if (!reader_) {
     reader_.emplace("certificates", nullptr, [](std::vector<Reload>&& reloads, Reader::Results& results) {
       for (const Reload& reload : reloads) {
@@ -120,13 +138,7 @@ void Certificates::watch_files() {
 void Certificates::finish_reload(std::optional<Loaded> loaded) {
   if (!loaded) return reload_error_.clear();
   if (loaded->options != options_of(settings_)) return;  // CONFIG SET has changed the options during the reload
-  std::string error =
-      loaded->context ? (*loaded->context)->expired(std::time(nullptr)) : loaded->context.error().message;
-  // The other nodes have the same CAs, so they would refuse this process, or it them.
-  if (error.empty() && peers_by_tls(settings_) && context_ != nullptr &&
-      !context_->outgoing_certificate().root.empty() && (*loaded->context)->outgoing_certificate().root.empty()) {
-    error = "no CA in tls-ca-cert-file has signed the certificate. Keep both CAs there while you replace one";
-  }
+  const std::string error = objection_to(*loaded, false);
   if (error.empty()) {
     install(std::move(*loaded));
     say::notice("Reloaded the TLS certificates");
@@ -138,6 +150,7 @@ void Certificates::finish_reload(std::optional<Loaded> loaded) {
 void Certificates::show(replica::local::ProcessView& view) const {
   view.has_tls_client_port = has_client_port(settings_);
   view.tls_reload_error = reload_error_;
+  view.tls_role_error = unfit_;
   if (context_ == nullptr) return;
   const auto shown = [](const Certificate& certificate) {
     return replica::local::CertificateView{.serial = certificate.serial,

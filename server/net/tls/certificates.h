@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -9,6 +10,7 @@
 
 #include "base/result.h"
 #include "server/net/tls/context.h"
+#include "server/net/tls/roles.h"
 #include "server/net/worker.h"
 #include "server/replica/local/node_view.h"
 #include "server/replica/settings/settings.h"
@@ -16,8 +18,8 @@
 namespace redraft::net::tls {
 
 // Holds the node's TLS context, which all ports and outgoing connections use, and replaces it at run time. The old
-// context stays in force if the new files cannot be loaded or their certificate is not currently valid. Use it only on
-// the main loop's thread; other threads get the context through SharedSettings.
+// context stays in force if the new files cannot be loaded, or their certificate is not currently valid or fails in one
+// of its roles. Use it only on the main loop's thread; other threads get the context through SharedSettings.
 class Certificates {
  public:
   // `settings` outlives this object.
@@ -46,10 +48,12 @@ class Certificates {
     Options options;
     std::string files;
     Result<std::unique_ptr<const Context>> context;
+    std::map<Role, std::string> failures = {};  // the roles in which the context does not work, with the reasons
   };
   using Reader = Worker<Reload, std::optional<Loaded>>;  // no result if the files are unchanged
 
   [[nodiscard]] static Loaded read_files(const Options& options);
+  [[nodiscard]] std::string objection_to(const Loaded& loaded, bool has_new_roles) const;
   void install(Loaded loaded);
   void finish_reload(std::optional<Loaded> loaded);
 
@@ -57,7 +61,9 @@ class Certificates {
   Options options_;    // the options with which `context_` was loaded
   std::string files_;  // inodes, sizes and modification times of the files from which `context_` was loaded
   std::shared_ptr<const Context> context_;
-  std::string reload_error_;  // why the changed files could not be loaded; empty after a success
+  std::map<Role, std::string> failures_;  // of `context_`
+  std::string unfit_;                     // why this node cannot work with the certificates that it has started with
+  std::string reload_error_;              // why the changed files could not be loaded; empty after a success
   std::optional<Reader> reader_;
   bool reloading_ = false;     // `reader_` has not answered yet
   std::uint32_t seconds_ = 0;  // seconds since the last reload began

@@ -190,6 +190,14 @@ void Codec::sent_all() {
   if (unsent_.capacity() > kUnsentKept) unsent_.shrink_to_fit();
 }
 
+bool Codec::is_trusted_by(const Context& context) {
+  if (!open() || trusted_by_ == context.id()) return true;
+  X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
+  if (certificate != nullptr && !context.has_ca_of(certificate, SSL_get_peer_cert_chain(ssl_.get()))) return false;
+  trusted_by_ = context.id();
+  return true;
+}
+
 std::vector<std::string> Codec::certified(Field field) const {
   std::vector<std::string> names;
   const X509* certificate = SSL_get0_peer_certificate(ssl_.get());

@@ -59,6 +59,9 @@ class Codec {
   // NUL byte are left out, because they could pass for a different name (CVE-2009-2408).
   enum class Field : std::uint8_t { kCommonName, kUri };
   [[nodiscard]] std::vector<std::string> certified(Field field) const;
+  // Returns false if the other end has shown a certificate that no CA of `context` has signed. Repeating the call with
+  // the same context is cheap.
+  [[nodiscard]] bool is_trusted_by(const Context& context);
 
  private:
   friend struct MemoryBio;
@@ -71,6 +74,7 @@ class Codec {
   std::string kept_;  // backs `input_` when that no longer points into the caller's buffer
   std::string unsent_;
   std::string error_;
+  std::uint64_t trusted_by_ = 0;  // the id of the last context that has passed `is_trusted_by`
 };
 
 }  // namespace redraft::net::tls

@@ -296,12 +296,14 @@ Result<std::unique_ptr<const Context>> Context::read_for_client(const Options& o
   if (options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
     SSL_CTX_set_default_verify_paths(client);
     context->checks_host_name_ = true;
+  } else if (options.ca_cert_dir.empty()) {
+    context->trusted_cas_ = ids_of_cas(client);
   }
   return std::unique_ptr<const Context>(std::move(context));
 }
 
 UniqueSsl Context::accept(Port port, ClientAuth proof) const {
-  UniqueSsl ssl(SSL_new(server_.get()));
+  UniqueSsl ssl(SSL_new(server_ != nullptr ? server_.get() : client_.get()));
   if (ssl == nullptr) return ssl;
   // Tie TLS sessions to the kind of port and the client authentication mode. OpenSSL does a full handshake if a client
   // offers a session with a different session id context.
@@ -327,6 +329,16 @@ UniqueSsl Context::connect(const std::string& dialed_host) const {
   }
   SSL_set_connect_state(ssl.get());
   return ssl;
+}
+
+bool Context::has_ca_of(X509* certificate, STACK_OF(X509) * chain) const {
+  X509_STORE* const authorities = SSL_CTX_get_cert_store(server_ != nullptr ? server_.get() : client_.get());
+  const std::unique_ptr<X509_STORE_CTX, FreeBy<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
+  if (check == nullptr || X509_STORE_CTX_init(check.get(), authorities, certificate, chain) != 1) return false;
+  X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
+  const bool is_verified = X509_verify_cert(check.get()) == 1;
+  ERR_clear_error();
+  return is_verified;
 }
 
 std::string Context::expired(std::int64_t now_s) const {

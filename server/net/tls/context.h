@@ -86,6 +86,9 @@ class Context {
   // if memory runs out. A host that is not an IP address is sent as SNI.
   [[nodiscard]] UniqueSsl connect(const std::string& dialed_host) const;
 
+  // Returns true if a trusted CA has signed the certificate, perhaps through those in `chain`. It may have expired.
+  [[nodiscard]] bool has_ca_of(X509* certificate, STACK_OF(X509) * chain) const;
+
   // Returns an id that no other context of this process has.
   [[nodiscard]] std::uint64_t id() const { return id_; }
 

@@ -82,6 +82,26 @@ bool has_client_port(const replica::Settings& settings) {
   return settings.values().tls_port != 0 || number(settings, "tls-proxy-port") != 0;
 }
 
+std::vector<Role> roles_of(const replica::Settings& settings) {
+  const bool dials_leaders = has_proxy(settings) && leaders_by_tls(settings);
+  std::vector<Role> roles;
+  if (has_client_port(settings)) roles.push_back(Role::kServer);
+  if (!settings.given("nodes") && (peers_by_tls(settings) || dials_leaders)) roles.push_back(Role::kNode);
+  if (peers_by_tls(settings) || (dials_leaders && client_auth_of(settings) != ClientAuth::kNone)) {
+    roles.push_back(Role::kClient);
+  }
+  return roles;
+}
+
+std::string unfit_for_node(const Context& context, const replica::Settings& settings) {
+  const replica::Values& values = settings.values();
+  if (values.initial_cluster.size() < 2 && values.join.empty() && values.meet.empty()) return {};
+  for (const Role role : roles_of(settings)) {
+    if (std::string error = try_role(context, role); !error.empty()) return error;
+  }
+  return {};
+}
+
 bool wanted(const replica::Settings& settings) {
   return has_client_port(settings) || peers_by_tls(settings);
 }

@@ -2,9 +2,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "server/net/tls/codec.h"
 #include "server/net/tls/context.h"
+#include "server/net/tls/roles.h"
 #include "server/replica/settings/settings.h"
 
 namespace redraft::net::tls {
@@ -23,6 +26,11 @@ namespace redraft::net::tls {
 [[nodiscard]] bool leaders_by_tls(const replica::Settings& settings);
 // Whether tls-port or tls-proxy-port is set.
 [[nodiscard]] bool has_client_port(const replica::Settings& settings);
+// Returns the roles in which this process may use its certificates.
+[[nodiscard]] std::vector<Role> roles_of(const replica::Settings& settings);
+// Returns why a node cannot work with these certificates, or an empty string. Whether a standalone proxy or a single
+// node needs all of its roles depends on the other end, so they are not judged.
+[[nodiscard]] std::string unfit_for_node(const Context& context, const replica::Settings& settings);
 // Returns whether any connection uses TLS, so that certificates are needed.
 [[nodiscard]] bool wanted(const replica::Settings& settings);
 

@@ -237,6 +237,7 @@ void Info::tls() {
   number("tls_accepts_clients", view_.process.has_tls_client_port ? 1 : 0);
   if (!view_.process.tls_trust.empty()) field("tls_trust", view_.process.tls_trust);
   if (!view_.process.tls_reload_error.empty()) field("tls_reload_error", view_.process.tls_reload_error);
+  if (!view_.process.tls_role_error.empty()) field("tls_role_error", view_.process.tls_role_error);
 }
 
 }  // namespace redraft::replica::local
