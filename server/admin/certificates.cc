@@ -35,6 +35,7 @@ struct KeyPair {
 struct Subject {
   std::string name;
   std::string alternative_names;  // in the syntax of OpenSSL's configuration
+  bool is_node = false;           // only a node may pass for a server, because tools send their password to one
 
   static Result<Subject> parse(const std::string& text) {
     const auto is_allowed = [](unsigned char c) {
@@ -57,7 +58,15 @@ struct Subject {
     }
     if (subject.name == "ca") return refusal("The name 'ca' is reserved for the CA");
     if (subject.name.size() > 64) return refusal("The first name of a certificate may have at most 64 characters");
+    subject.is_node = names_node(subject.name, text != subject.name);
     return subject;
+  }
+
+  static bool names_node(std::string_view name, bool has_hosts) {
+    const auto is = [name](std::string_view word) { return name.starts_with(word); };
+    if (is("proxy") || is("admin") || is("client")) return false;
+    return has_hosts || is("node") || is("redraft") || is("server") || name == "localhost" ||
+           name.find_first_of(".:") != std::string_view::npos;
   }
 };
 
@@ -95,7 +104,8 @@ Result<KeyPair> issue(const Subject& subject, int days, const KeyPair* authority
   } else {
     // A node is a server to its clients and a client to its peers.
     ok = ok && extend(NID_basic_constraints, "critical,CA:FALSE") &&
-         extend(NID_key_usage, "critical,digitalSignature") && extend(NID_ext_key_usage, "serverAuth,clientAuth") &&
+         extend(NID_key_usage, "critical,digitalSignature") &&
+         extend(NID_ext_key_usage, subject.is_node ? "serverAuth,clientAuth" : "clientAuth") &&
          extend(NID_subject_alt_name, subject.alternative_names) &&
          extend(NID_authority_key_identifier, "keyid,issuer");
   }
@@ -176,6 +186,7 @@ Status create_certificates(const Arguments& arguments, Console& console) {
     }
     if (exists(subject->name)) replaced_names += " " + subject->name;
     subjects.push_back(*subject);
+    if (arguments.has("--server")) subjects.back().is_node = true;
   }
   Status done =
       replaced_names.empty() ? Done{} : console.confirm("This replaces the keys and certificates of:" + replaced_names);
@@ -197,16 +208,16 @@ Status create_certificates(const Arguments& arguments, Console& console) {
     days = days_left + 1;
   }
   Json& json = console.json().name("files").begin_array();
-  const auto create = [&](const std::string& name, const Result<KeyPair>& pair) {
+  const auto create = [&](const std::string& name, std::string_view holder, const Result<KeyPair>& pair) {
     const std::string stem = directory + "/" + name;
     done = pair ? save(stem, *pair) : pair.error();
     if (!done) return;
-    console.print(fmt::format("Created {0}.crt and {0}.key", stem));
+    console.print(fmt::format("Created {0}.crt and {0}.key for {1}", stem, holder));
     json.text(stem + ".crt").text(stem + ".key");
   };
-  if (!has_authority) create("ca", authority);
+  if (!has_authority) create("ca", "the CA", authority);
   for (const Subject& subject : subjects) {
-    if (done) create(subject.name, issue(subject, days, &*authority));
+    if (done) create(subject.name, subject.is_node ? "a node" : "a client", issue(subject, days, &*authority));
   }
   json.end_array();
   return done;

@@ -348,10 +348,12 @@ std::span<const Command> all_commands() {
       {"cert create",
        "Create a CA and certificates for nodes and clients",
        "Writes NAME.crt and NAME.key, signed by ca.key in the same directory. Creates that CA if it does not exist. "
-       "No certificate is valid for longer than its CA.",
+       "No certificate is valid for longer than its CA. Only that of a node can be a server's. A node's NAME has a "
+       "host name or an address, or begins with node, redraft or server, and never with proxy, admin or client.",
        {{"NAME", {}, "A name, followed by further host names and IP addresses with commas between them.", kOneOrMore},
         {"--dir", "DIR", "Where the files go. The default is the current directory."},
-        {"--days", "DAYS", "How long the certificates are valid. The default is 365.", kNumber}},
+        {"--days", "DAYS", "How long the certificates are valid. The default is 365.", kNumber},
+        {"--server", {}, "Make all of them certificates of nodes, whatever their names are."}},
        "cert create --dir tls node-1,10.0.0.1 node-2,10.0.0.2 client",
        create_certificates},
       {"report",
