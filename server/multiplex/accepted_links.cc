@@ -40,6 +40,16 @@ bool AcceptedLinks::all_written() const {
   return std::ranges::all_of(links_, [](const Link& link) { return link.streams->all_written(); });
 }
 
+std::vector<std::string> AcceptedLinks::end_unproven() {
+  std::vector<std::string> addresses;
+  for (Link& link : links_) {
+    if (link.streams->ended() || !link.proxy.is_proven || link.proxy.is_proven()) continue;
+    link.streams->end(End::kLinkBroken);
+    addresses.push_back(link.proxy.address);
+  }
+  return addresses;
+}
+
 std::vector<AcceptedLinks::Loss> AcceptedLinks::sweep(std::uint64_t now_ms, std::uint64_t timeout_ms) {
   std::vector<Loss> losses;
   for (Link& link : links_) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <string>
@@ -17,7 +18,8 @@ class AcceptedLinks {
   struct Proxy {
     std::string link_name;  // the same for each link that replaces this one
     std::string address;
-    bool is_own = false;  // it is a thread of this process, so the link needs no heartbeats
+    bool is_own = false;                   // it is a thread of this process, so the link needs no heartbeats
+    std::function<bool()> is_proven = {};  // returns false once the secret that has proven the link is removed
   };
   // A link that has ended while it had streams.
   struct Loss {
@@ -38,6 +40,8 @@ class AcceptedLinks {
   void read_now();
   // Ends the links of silent proxies, and closes those that have ended. Must not be called from a callback.
   [[nodiscard]] std::vector<Loss> sweep(std::uint64_t now_ms, std::uint64_t timeout_ms);
+  // Ends the links that are no longer proven, and returns their proxies' addresses. Must not be called from a callback.
+  [[nodiscard]] std::vector<std::string> end_unproven();
   [[nodiscard]] bool empty() const { return links_.empty(); }
   void clear() { links_.clear(); }
 

@@ -46,6 +46,7 @@ class Link {
   // A whole frame has come.
   [[nodiscard]] bool heard() const { return heard_; }
   [[nodiscard]] bool encrypted() const { return tls_ != nullptr; }
+  [[nodiscard]] bool is_trusted_by(const tls::Context& context) { return !encrypted() || tls_->is_trusted_by(context); }
   // It went down since what came is no frame.
   [[nodiscard]] bool garbled() const { return garbled_; }
   // The address of this end, and of the other, without the port; empty if the system does not say.

@@ -170,6 +170,15 @@ void PeerNetwork::drop_plain_links() {
   for (Link* link : plain) down(*link, "the link is not encrypted, and tls-cluster now requires TLS");
 }
 
+void PeerNetwork::drop_untrusted_links(const tls::Context& context) {
+  const std::lock_guard lock(lock_);
+  std::vector<Link*> untrusted;
+  for (const auto& [id, connection] : connections_) {
+    if (!connection.link->is_trusted_by(context)) untrusted.push_back(connection.link.get());
+  }
+  for (Link* link : untrusted) down(*link, "the CA of the peer's certificate was removed");
+}
+
 bool PeerNetwork::send(replica::LinkId id, replica::Frame frame) {
   const std::lock_guard lock(lock_);
   const auto found = connections_.find(id);

@@ -75,6 +75,8 @@ class PeerNetwork {
   void encrypt(PeerEncryption encryption) { encryption_ = std::move(encryption); }
   // TLS is required from now on.
   void drop_plain_links();
+  // Ends the links whose peer has a certificate from a CA that was removed.
+  void drop_untrusted_links(const tls::Context& context);
 
   [[nodiscard]] Status listen(const ListenAddress& address, std::uint32_t backlog);
   [[nodiscard]] bool listening() const { return !listeners_.empty(); }

@@ -12,6 +12,7 @@
 #include <chrono>
 
 #include "server/multiplex/frames.h"
+#include "server/net/say.h"
 
 namespace redraft::net {
 namespace {
@@ -58,6 +59,11 @@ void SocketGroup::stop_heartbeats(PolledSocket& socket) {
   std::erase(beating_, &socket);
 }
 
+void SocketGroup::end_untrusted_links(const tls::Context& context) {
+  const std::lock_guard lock(mutex_);
+  for (PolledSocket* const socket : beating_) socket->end_if_untrusted(context);
+}
+
 void SocketGroup::send_heartbeats() {
   const std::chrono::milliseconds interval(multiplex::Socket::kHeartbeatInterval_ms);
   std::unique_lock lock(mutex_);
@@ -95,6 +101,14 @@ PolledSocket::~PolledSocket() {
 std::string PolledSocket::tls_error() const {
   const std::lock_guard lock(mutex_);
   return codec_ != nullptr ? codec_->error() : std::string();
+}
+
+void PolledSocket::end_if_untrusted(const tls::Context& context) {
+  const std::lock_guard lock(mutex_);
+  if (codec_ == nullptr || write_failed_ || codec_->is_trusted_by(context)) return;
+  say::notice("Closing a link between a proxy and a node, because the CA of the other end was removed");
+  write_failed_ = true;
+  static_cast<void>(::shutdown(fd_.get(), SHUT_RDWR));  // it fails only if the connection has ended already
 }
 
 // ---- Events

@@ -33,6 +33,9 @@ class SocketGroup {
   SocketGroup(const SocketGroup&) = delete;
   SocketGroup& operator=(const SocketGroup&) = delete;
 
+  // Calls `end_if_untrusted` for the sockets that are links to other processes.
+  void end_untrusted_links(const tls::Context& context);
+
   LingeringSockets lingering;  // the group's owner advances them
 
  private:
@@ -77,6 +80,8 @@ class PolledSocket final : public multiplex::Socket {
   void read_now() override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
   [[nodiscard]] std::string tls_error() const override;
+  // Breaks the connection if no CA of `context` has signed the certificate of the other end.
+  void end_if_untrusted(const tls::Context& context);
 
  private:
   friend class SocketGroup;

@@ -441,12 +441,19 @@ void Server::each_second() {
   handshakes_.sweep();
   certificates_.watch_files();
   ports_.share_settings();
+  end_untrusted_links();
   const raft::Raft* raft = replica_->raft();
   if (raft == nullptr) {
     set_log_role(LogRole::kStarting);
   } else {
     set_log_role(raft->role() == raft::Role::kLeader ? LogRole::kLeader : LogRole::kFollower);
   }
+}
+
+void Server::end_untrusted_links() {
+  if (certificates_.get() == nullptr) return;
+  peers_.drop_untrusted_links(*certificates_.get());
+  clients_.end_untrusted_links(*certificates_.get());
 }
 
 void Server::set_peers(std::span<const replica::PeerAddress> peers) {
@@ -528,6 +535,8 @@ const replica::Settings* Server::edited_configuration() {
 void Server::setting_changed(std::string_view name) {
   ports_.share_settings();
   if ((name == "tls-cluster" || name == "tls-replication") && tls::peers_by_tls(settings_)) peers_.drop_plain_links();
+  if (name.starts_with("tls-ca-cert-")) end_untrusted_links();
+  if (replica::is_redraft_secret(name)) clients_.secrets_changed();
   if (name == "tls-auth-clients-user") ports_.warn_of_certificate_users();
   if (name == "loglevel") set_log_level(settings_.values().log_level);
   if (name == "log-format" || name == "log-timestamp-format") {

@@ -200,6 +200,7 @@ class Server final : public replica::Host, private ClientSink {
   void own_sync_done(std::vector<replica::DiskDone> done);
   void post_disk_requests();
   void each_second();
+  void end_untrusted_links();
   void signalled(int signal_number);
   [[nodiscard]] std::uint64_t next_deadline_us() const;
 

@@ -271,6 +271,7 @@ void ProxyPort::Thread::tick() {
   std::unique_lock lock(mutex_);
   if (description_) proxy_.describe_process(*std::exchange(description_, std::nullopt));
   lock.unlock();
+  host_.end_untrusted_links();
   proxy_.tick();
   lock.lock();
   report_ = {proxy_.report(), net::read_monotonic_us(), clients_max()};

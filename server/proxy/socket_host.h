@@ -24,11 +24,16 @@ class SocketHost final : public Host {
   SocketHost(uv_loop_t* loop, const net::SharedSettings& settings, std::string node, std::optional<bool> uses_tls = {})
       : loop_(loop), settings_(settings), node_(std::move(node)), uses_tls_(uses_tls) {}
 
-  [[nodiscard]] std::unique_ptr<multiplex::Socket> make_socket(UniqueFd fd, std::unique_ptr<net::tls::Codec> codec) {
+  [[nodiscard]] std::unique_ptr<net::PolledSocket> make_socket(UniqueFd fd, std::unique_ptr<net::tls::Codec> codec) {
     return std::make_unique<net::PolledSocket>(sockets_, loop_, std::move(fd), std::move(codec));
   }
 
   [[nodiscard]] net::LingeringSockets& lingering() { return sockets_.lingering; }
+  // Returns null if the process has no certificates.
+  [[nodiscard]] std::shared_ptr<const net::tls::Context> certificates() const { return settings_.get().tls; }
+  void end_untrusted_links() {
+    if (const auto context = certificates()) sockets_.end_untrusted_links(*context);
+  }
 
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }

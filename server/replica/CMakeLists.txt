@@ -23,7 +23,7 @@ add_library(state
   state/fragments.cc state/logged_command.cc state/lookahead.cc state/once.cc state/own_users.cc state/password_hash.cc
   state/search_changes.cc state/session_requests.cc state/skipped_commands.cc state/state_machine.cc
   state/reply_estimate.cc state/transactions.cc state/user_changes.cc state/change_times.cc
-  state/state_machine_settings.cc
+  state/state_machine_settings.cc state/former_credentials.cc state/revocations.cc
   state/shards/borrowed_keys.cc state/shards/catalog.cc state/shards/copy_marks.cc state/shards/map_changes.cc
   state/shards/map_records.cc state/shards/message_outbox.cc state/shards/mixed_commit.cc state/shards/move_jobs.cc
   state/shards/part_runner.cc

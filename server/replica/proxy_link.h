@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -38,6 +39,7 @@ struct LinkRequest {
   std::string name;
   std::string identities;  // "from to"; empty for the proxy of this process
   std::optional<RelayRequest> relay = {};
+  std::function<bool()> is_proven = {};  // returns false once the secret of the proof is removed
 };
 
 using protocol::MessagePosition;
@@ -71,6 +73,13 @@ struct MessageCursor {
   }
 };
 
+// What the newest login ticket of a proxied client depends on (clients/proxy/login_tickets.h).
+struct IssuedTicket {
+  std::uint64_t basis = 0;        // counts the changes of the ticket key and the secrets; 0 if there is no ticket
+  std::uint64_t kill_number = 0;  // of the last CLIENT KILL before it
+  bool needs_no_password = false;
+};
+
 // The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
 // earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.
 struct ProxyLink {
@@ -80,6 +89,7 @@ struct ProxyLink {
   bool receives_invalidations = false;
   bool client_uses_tls = false;     // the client connected to the proxy port with TLS
   std::uint64_t repeated_auth = 0;  // the number of the AUTH that follows a restored login; 0: none
+  IssuedTicket login_ticket = {};
 
   // The `wait_` fields describe a blocking command that a change of leader has interrupted. The first blocking command
   // on this connection resumes it.

@@ -241,6 +241,9 @@ class Session {
   }
   // A proxied client cannot send READONLY, so only SYNC and PSYNC set that flag.
   [[nodiscard]] bool is_proxied_replica() const { return proxy.active && options.readonly; }
+  // Returns true if notes (push messages for the proxy) may be sent on this connection. A proxied Redis replica gets
+  // none: they would corrupt its replication stream, and it stays on this node when the leader changes.
+  [[nodiscard]] bool accepts_notes() const { return proxy.link != nullptr && !is_proxied_replica(); }
 
   // ---- The host's side: the buffers and flags that the host and the replica share
 

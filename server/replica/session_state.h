@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/replica/proxy_link.h"
+#include "server/replica/settings/secrets.h"
 
 // The parts of a Session. The comment of each type names the code that writes it.
 
@@ -38,6 +39,7 @@ struct Login {
   std::uint32_t user_id = 0;      // identifies the user in log entries
   bool restricted = false;        // the user may not do everything, so each command is checked
   bool waited_for_users = false;  // `StartupWait` has already made this session wait for the cluster's users
+  std::string password_hash;      // of the password with which the client has logged in; empty if it gave none
 };
 
 // The state of a connection that came through a node's proxy port. Its client must see a single standalone Redis, so
@@ -52,11 +54,14 @@ struct ProxyState {
   bool sharded = false;
   // A standalone proxy asks for the leader on this connection, which is not `active`.
   bool watches = false;
+  // Another node passes on the bytes of a standalone proxy, which may only prove itself.
+  bool is_relayed = false;
   // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
   std::uint64_t proven_request = 0;
   // A confirmed mark follows this many bytes of the input, so the reads among them need no ReadIndex round.
   std::uint64_t marked_bytes = 0;
-  std::unique_ptr<std::string> proof;  // this node's challenge, and after the proxy's proof this node's signature
+  std::unique_ptr<std::string> proof;     // this node's challenge, and after the proxy's proof this node's signature
+  std::unique_ptr<ProvenSecrets> proven;  // once the proxy's proof has passed
   std::unique_ptr<LinkRequest> link_request;  // only with Hold::kBecomingLink
   std::unique_ptr<ProxyLink> link;
   std::unique_ptr<ProxySession> session;   // only with a link

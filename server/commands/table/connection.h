@@ -171,7 +171,9 @@ inline constexpr Record kConnectionCommands[] = {
                   "not-capa?:string=NOT-CAPA>9.0.0 not-ip?:string=NOT-IP>9.0.0}}",
      .history = "2.8.12 Filters instead of an address alone.\n2.8.12 `ID`.\n3.2.0 `TYPE master`.\n5.0.0 `TYPE "
                 "replica`, the new word for `slave`.\n6.2.0 `LADDR`.",
-     .differs = "Does not cancel a write that has already been proposed."},
+     .differs =
+         "Does not cancel a write that has already been proposed. Also closes, on all nodes, the matching clients "
+         "that could not log in again. It then waits for a leader, and may get `-INDOUBT`."},
     {.id = CommandId{541},
      .name = "client|lastindex",
      .arity = 2,

@@ -348,6 +348,7 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
 // Flushes all queued clients in this event loop iteration, or a publisher could outrun its subscribers. Clients that
 // are queued while this function yields to Raft are flushed in the next iteration.
 void Clients::flush(std::uint64_t now_us) {
+  if (must_check_proofs_) end_unproven_links();
   const std::size_t count = to_flush_.size();
   std::size_t sockets = 0;
   for (std::size_t i = 0, work = 0; i < count; ++i) {
@@ -512,6 +513,7 @@ void Clients::close_all() {
 void Clients::make_link(Client& client) {
   if (client.on_io_thread()) return client.switch_thread();  // it is flushed again when it has returned
   const replica::Session& session = client.session();
+  if (session.closing) return drop(client);  // its secret was removed after the proof
   std::unique_ptr<PassedClient> passed = client.pass();
   if (!passed->fd.valid()) return give_up(client, "no file descriptor is left for the link of its proxy");
   if (const std::optional<replica::RelayRequest>& request = session.proxy.link_request->relay) {
@@ -521,7 +523,8 @@ void Clients::make_link(Client& client) {
   replica::ClientAddress address = session.address_of_streams();
   address.fd = passed->fd.get();
   links_.add(
-      {session.proxy.link_request->name, address.peer, address.link_identities.empty()},
+      {session.proxy.link_request->name, address.peer, address.link_identities.empty(),
+       session.proxy.link_request->is_proven},
       std::make_unique<PolledSocket>(link_sockets_, client.loop(), std::move(passed->fd), std::move(passed->tls)),
       std::move(passed->input), [this, address](auto stream) { accept_stream(std::move(stream), address); });
   drop(client);
@@ -536,6 +539,13 @@ void Clients::accept_stream(std::unique_ptr<multiplex::ByteStream> stream, repli
   std::string refusal(is_full ? kTooManyClients : kProtected);
   stream->write(refusal);
   sink_.count_rejected();
+}
+
+void Clients::end_unproven_links() {
+  must_check_proofs_ = false;
+  for (const std::string& address : links_.end_unproven()) {
+    say::notice("Closing the link of the proxy at {}, because the secret that it has proven was removed", address);
+  }
 }
 
 void Clients::flush_links(std::uint64_t now_us) {

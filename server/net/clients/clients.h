@@ -77,6 +77,9 @@ class Clients final : public ClientOwner {
   // Closes idle, stuck and finished clients, enforces soft output limits and frees large buffers. Call it once a
   // second.
   void sweep(std::uint64_t now_us);
+  // Makes the next `flush` end the links that only a removed secret has proven.
+  void secrets_changed() { must_check_proofs_ = true; }
+  void end_untrusted_links(const tls::Context& context) { link_sockets_.end_untrusted_links(context); }
   // Closes every client socket without notifying the replica.
   void close_all();
   // Returns true if the output of all clients is written. Otherwise asks the I/O threads to report as soon as it is.
@@ -118,6 +121,7 @@ class Clients final : public ClientOwner {
   [[nodiscard]] replica::Session* open_session(replica::ClientAddress address);
   void make_link(Client& client);
   void accept_stream(std::unique_ptr<multiplex::ByteStream> stream, replica::ClientAddress address);
+  void end_unproven_links();
   void flush_links(std::uint64_t now_us);
   Client& add(std::unique_ptr<Client> owned, std::size_t* count);
   void serve(Client& client, std::uint64_t now_us);
@@ -149,6 +153,7 @@ class Clients final : public ClientOwner {
   std::size_t stream_count_ = 0;
   bool serves_beside_script_ = false;  // `serve_idle_on_links` is running
   bool paused_for_script_ = false;     // it has run since the last event loop iteration began
+  bool must_check_proofs_ = false;
   std::uint64_t next_number_ = 1;
   std::vector<Client*> to_flush_;
   // Unparsed input of all clients. The total may still include input that the replica has consumed since.

@@ -15,6 +15,7 @@ constexpr std::uint64_t kFailureCounts_ms = 5000;  // longer than an attempt, an
 constexpr std::size_t kIdleHandshakesMax = 64;
 constexpr std::uint64_t kEndRepeatsWithin_ms = 10'000;
 constexpr std::uint64_t kTimeoutMin_ms = 500;
+constexpr std::uint64_t kProofCheckEvery_ms = 1000;
 
 }  // namespace
 
@@ -85,6 +86,10 @@ bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_
   const std::uint64_t age_ms = now_ms - entered_ms_.value_or(now_ms);
   if (state_ == State::kOlderRelease && age_ms > kOlderReleaseKnown_ms && waiters_.empty()) enter(State::kDown);
   if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, election_timeout_ms);
+  if (streams_ != nullptr && proof_ && now_ms >= proof_checked_ms_ + kProofCheckEvery_ms) {
+    proof_checked_ms_ = now_ms;
+    if (!proof_->is_still_signed()) streams_->end(multiplex::End::kLinkBroken);
+  }
   if (streams_ != nullptr) streams_->note_need(!may_pause);
   if (streams_ != nullptr) streams_->limit_credit(extra_credit_max);
   const bool has_streams = streams_ != nullptr && streams_->stream_count() > 0;
@@ -159,6 +164,7 @@ void Link::continue_opening() {
       streams_ = std::make_unique<multiplex::Multiplexer>(opening_->take_socket(), opening_->take_input());
       if (!address_.empty()) streams_->socket().start_heartbeats();
       if (!opening_->proof() || opening_->proof()->has_extended_frames()) streams_->extend_frames();
+      proof_ = opening_->proof();
       return enter(State::kOpen);
   }
 }

@@ -114,6 +114,8 @@ class Link {
 
   std::optional<Opening> opening_;                   // while it is kOpening
   std::unique_ptr<multiplex::Multiplexer> streams_;  // while it is kOpen
+  std::optional<LinkProof> proof_;                   // of the open link to another process
+  std::uint64_t proof_checked_ms_ = 0;
 
   Confirm confirm_;
   // No follower has been sent this mark or a later one. The start is random, so that no other link has the same marks.

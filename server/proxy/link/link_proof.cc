@@ -32,12 +32,18 @@ std::string LinkProof::encode(protocol::Handshake handshake) const {
 }
 
 LinkProof::Verdict LinkProof::on_handshake_reply(std::string_view reply) {
-  if (challenge_.empty()) return Verdict::kPassed;
+  handshake_reply_ = reply;
+  return is_still_signed() ? Verdict::kPassed : judge_unproven(reply);
+}
+
+bool LinkProof::is_still_signed() const {
+  if (challenge_.empty()) return true;
   const std::string both = signature_of("node");
-  const auto ends_with = [reply](const std::string& signature) { return reply.ends_with(' ' + signature + "\r\n"); };
-  const bool is_signed = reply.starts_with('+') &&
-                         (ends_with(both.substr(0, both.find(','))) || ends_with(both.substr(both.find(',') + 1)));
-  return is_signed ? Verdict::kPassed : judge_unproven(reply);
+  const auto ends_with = [this](const std::string& signature) {
+    return handshake_reply_.ends_with(' ' + signature + "\r\n");
+  };
+  return handshake_reply_.starts_with('+') &&
+         (ends_with(both.substr(0, both.find(','))) || ends_with(both.substr(both.find(',') + 1)));
 }
 
 std::string LinkProof::signature_of(std::string_view signer) const {

@@ -53,6 +53,8 @@ class LinkProof {
   // Returns the handshake with the proof unless the node runs an older release.
   [[nodiscard]] std::string encode(protocol::Handshake handshake) const;
   [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
+  // Returns false if the node has signed that reply with a secret that this process has since removed.
+  [[nodiscard]] bool is_still_signed() const;
 
   [[nodiscard]] bool is_standalone() const { return is_standalone_; }
   [[nodiscard]] const std::string& expected() const { return to_; }
@@ -73,6 +75,7 @@ class LinkProof {
   bool offers_link_ = false;
   bool has_extended_frames_ = false;
   std::string challenge_;  // empty if the node runs an older release
+  std::string handshake_reply_;
   std::string_view mismatch_;
 };
 

@@ -9,7 +9,7 @@
 namespace redraft::proxy {
 namespace {
 
-constexpr std::uint64_t kRelayTick_ms = 100;  // for the timeout of connecting
+constexpr std::uint64_t kRelayTick_ms = 100;  // for the timeout of connecting, and for changed CAs
 
 }  // namespace
 
@@ -50,12 +50,21 @@ void RelayThread::start_added() {
   for (const auto& [proxy, request] : added) {
     SocketHost& host = proxy->tls != nullptr ? tls_host_ : plain_host_;
     auto socket = host.make_socket(std::move(proxy->fd), std::move(proxy->tls));
+    net::PolledSocket* const of_proxy = socket.get();
     relays_.push_back(
-        {std::make_unique<Relay>(host, std::move(socket), request.address, request.preface + proxy->input),
+        {std::make_unique<Relay>(host, std::move(socket), request.address, request.preface + proxy->input), of_proxy,
          request.own_leader});
   }
   uv_timer_start(
-      ticks_.get(), [](uv_timer_t*) {}, kRelayTick_ms, kRelayTick_ms);
+      ticks_.get(), [](uv_timer_t* timer) { static_cast<RelayThread*>(timer->data)->end_untrusted(); }, kRelayTick_ms,
+      kRelayTick_ms);
+}
+
+// The leader checks the proxy's secret, but it sees this node's certificate in place of the proxy's.
+void RelayThread::end_untrusted() {
+  const auto context = tls_host_.certificates();
+  if (context == nullptr) return;
+  for (const Running& running : relays_) running.proxy->end_if_untrusted(*context);
 }
 
 void RelayThread::end_turn() {

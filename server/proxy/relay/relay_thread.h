@@ -34,10 +34,12 @@ class RelayThread {
  private:
   struct Running {
     std::unique_ptr<Relay> relay;
+    net::PolledSocket* proxy = nullptr;  // `relay` owns it
     std::uint64_t own_leader = 0;
   };
 
   void start_added();
+  void end_untrusted();
   void end_turn();
 
   net::Loop loop_;

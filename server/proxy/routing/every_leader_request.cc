@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <set>
 #include <tuple>
 
 #include "resp/number.h"
@@ -198,16 +199,24 @@ bool filters_clients(const RequestGroup& group) {
   return words.size() > 3 && !(lists && words.size() == 4 && commands::equals_ignoring_case(words[2], "id"));
 }
 
+std::set<std::string> filter_names(const RequestGroup& group) {
+  const std::vector<std::string> words = words_of_request(group.bytes);
+  std::set<std::string> names;
+  for (std::size_t i = 2; i < words.size(); i += 2) names.insert(commands::lowercase(words[i]));
+  names.erase("skipme");
+  return names;
+}
+
 // Returns true if the filters match at most one client, and do not depend on which of its connections they see.
 bool names_one_client(const RequestGroup& group) {
-  const std::vector<std::string> words = words_of_request(group.bytes);
-  bool names_one = false;
-  for (std::size_t i = 2; i < words.size(); i += 2) {
-    const auto is = [&](std::string_view filter) { return commands::equals_ignoring_case(words[i], filter); };
-    if (!is("id") && !is("addr") && !is("skipme")) return false;
-    names_one = names_one || !is("skipme");
-  }
-  return names_one;
+  const std::set<std::string> names = filter_names(group);
+  return !names.empty() && std::ranges::includes(std::set<std::string>{"addr", "id"}, names);
+}
+
+// Returns true for a CLIENT KILL that any node can check, also for a client that is connected elsewhere or nowhere.
+bool is_exact_kill(const RequestGroup& group) {
+  return group.command->id == commands::CommandId::kClientKill &&
+         std::ranges::includes(std::set<std::string>{"addr", "id", "user"}, filter_names(group));
 }
 
 }  // namespace
@@ -244,7 +253,11 @@ bool EveryLeaderRequest::finish_survey(const RequestGroup& group) {
     replies_.insert(*failed);
     return false;
   }
-  for (const auto& [key, connections] : listed_clients(listings)) {
+  // The own shard gets an exact kill unchanged, because NOT-ID would keep it from reaching the absent clients.
+  const bool prefers_own_shard = is_exact_kill(group);
+  for (auto& [key, connections] : listed_clients(listings)) {
+    const auto own = std::ranges::find(connections, kOwnShard, &ListedClient::shard);
+    if (prefers_own_shard && own != connections.end()) std::iter_swap(own, connections.begin());
     for (std::size_t i = 1; i < connections.size(); ++i) {
       left_out_[connections[i].shard].push_back(std::to_string(key.first));
     }

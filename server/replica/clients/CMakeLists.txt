@@ -3,7 +3,7 @@ add_library(clients
   administration.cc backpressure.cc client_input.cc client_layer.cc client_output.cc client_pause.cc closer.cc
   command_names.cc config_sync.cc dismissal.cc dispatcher.cc events.cc identity_gate.cc inner_runs.cc leader_wait.cc
   local_commands.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
-  client_budget.cc script_input_source.cc shared_settings.cc startup_wait.cc users.cc
+  client_budget.cc client_kills.cc own_changes.cc script_input_source.cc shared_settings.cc startup_wait.cc users.cc
   blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
   cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
   cross_shard/cache_invalidation.cc cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc
@@ -12,7 +12,7 @@ add_library(clients
   cross_shard/request_conditions.cc cross_shard/script_shares.cc cross_shard/shard_gate.cc cross_shard/split_plan.cc
   cross_shard/info_totals.cc cross_shard/withheld_replies.cc
   proxy/cluster_view.cc proxy/proxied_clients.cc proxy/proxied_publishers.cc proxy/proxied_subscribers.cc
-  proxy/proxy_proofs.cc proxy/proxy_reports.cc proxy/proxy_sessions.cc
+  proxy/login_tickets.cc proxy/proxy_proofs.cc proxy/proxy_reports.cc proxy/proxy_sessions.cc
   reads/prefetching.cc reads/reads.cc reads/reply_order.cc reads/snapshot_barrier.cc
   search/search_cursors.cc search/search_dispatch.cc search/searches.cc
   writes/applied_replies.cc writes/forwarded_changes.cc writes/idempotency.cc writes/lost_writes.cc

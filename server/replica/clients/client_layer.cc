@@ -85,7 +85,7 @@ void ClientLayer::call_done(const ServerCallDone& done) {
 void ClientLayer::reach_other_shards(OtherShards& shards) {
   other_shards_ = &shards;
   events_.reach_other_shards(shards);
-  config_sync_.reach_other_shards(shards);
+  own_changes_.reach_other_shards(shards);
   search_dispatch_.reach_other_shards(shards);
   proxy_limits_.reach_other_shards(shards);
   commit_protocol_.participant().checks().use_index_memory(searches_.scans().memory());
@@ -142,6 +142,7 @@ void ClientLayer::end_waits() {
     input_.process(session);
   });
   input_.process_resumed();
+  kills_.turn();
   // Clients that have waited for a lock go first, before the next lock on their keys is proposed.
   if (is_sharded) commit_protocol_.turn();
 }
@@ -250,7 +251,19 @@ void ClientLayer::reset(Session& session) {
   tracking_.disable(session);
   session.options.notices = Notices::kNone;
   users_.log_out(session);
-  proxied_.logged_in(session);
+  proxied_.tickets().issue(session);
+}
+
+// The host ends the links that a removed secret has proven. This function closes the other connections of proxies.
+void ClientLayer::secrets_changed() {
+  sessions_.for_each([this](Session& session) {
+    if (session.closing || session.proxy.proven == nullptr || session.proxy.proven->are_accepted(settings_)) return;
+    session.closing = true;
+    host_.close_client(session);  // without -CLOSED, because a proxy that has the new secret may continue
+  });
+  if (state_.store() == nullptr) return;
+  group_.ticket_key().adopt(*state_.store());
+  proxied_.tickets().renew_all();
 }
 
 // ---- Called by the group and its state machine
@@ -259,6 +272,7 @@ void ClientLayer::reset(Session& session) {
 void ClientLayer::settings_changed() {
   shared_settings_.adopt(state_);
   group_.ticket_key().adopt(*state_.store());
+  proxied_.tickets().renew_all(kills_.adopt());
   const std::uint32_t databases = state_.store()->database_count();
   if (databases < std::exchange(databases_, databases)) {
     sessions_.for_each([&](Session& session) {
@@ -323,9 +337,10 @@ void ClientLayer::users_replaced(const std::set<std::string>& names) {
 // whose change was forwarded to the leader. The command's first argument is the id of the requesting node.
 void ClientLayer::change_applied(const commands::Context& context, std::string_view reply) {
   config_sync_.cluster_changed();
+  other_shards_->catalog_changed();
   if (context.arguments[0] == kAdminRequester) return other_shards_->admin_entry_applied(context.origin, reply);
   if (context.arguments[0] != std::to_string(self_.node)) return;
-  config_sync_.applied(context.origin, reply);
+  own_changes_.applied(context.origin, reply);
   const Session* session =
       find_caller(self_, sessions_, {self_.node, context.origin.connection, context.origin.number});
   if (session != nullptr) forwarded_changes_.answer(session->id(), context.origin.number, reply);

@@ -13,6 +13,7 @@
 #include "server/replica/clients/blocking/blocked_reads.h"
 #include "server/replica/clients/blocking/read_waits.h"
 #include "server/replica/clients/client_input.h"
+#include "server/replica/clients/client_kills.h"
 #include "server/replica/clients/client_output.h"
 #include "server/replica/clients/client_pause.h"
 #include "server/replica/clients/client_services.h"
@@ -113,7 +114,8 @@ class ClientLayer final : public GroupClients {
   [[nodiscard]] std::uint64_t next_step_us() const;
   [[nodiscard]] bool work_is_left() const {
     return !ready_.empty() || events_.work_is_left() || config_sync_.work_is_left() || gate_.work_is_left() ||
-           searches_.work_is_left() || identity_gate_.work_is_left() || proxied_.work_is_left();
+           searches_.work_is_left() || identity_gate_.work_is_left() || proxied_.work_is_left() ||
+           kills_.work_is_left();
   }
 
   // ---- Called by node-local commands
@@ -125,10 +127,13 @@ class ClientLayer final : public GroupClients {
            cross_shard_.waits().unblock(session, with_error);
   }
   void reset(Session& session);
+  // Called when this node's cluster-secret or proxy-secret, or the second value of one, has changed.
+  void secrets_changed();
   [[nodiscard]] bool awaits_snapshot() const { return rdb_saver_.has_clients() || redis_replicas_.awaits_snapshot(); }
 
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Users& users() { return users_; }
+  [[nodiscard]] ClientKills& kills() { return kills_; }
   [[nodiscard]] RdbSaver& dump_file() { return rdb_saver_; }
   [[nodiscard]] ConfigSync& config_sync() { return config_sync_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
@@ -248,8 +253,12 @@ class ClientLayer final : public GroupClients {
   // Each component below calls only components that are declared before it. The exceptions are the callbacks that
   // `users_`, `pushes_`, `tracking_` and `reads_` are given.
   Sessions sessions_;
-  Users users_{settings_, state_.users(), sessions_, state_.breather(),
-               [this](Session& session) { closer_.close_deleted(session); }};
+  Users users_{settings_,
+               state_.users(),
+               sessions_,
+               state_.breather(),
+               [this](Session& session) { closer_.close_deleted(session); },
+               [this](Session& session) { proxied_.tickets().renew(session); }};
   Pushes pushes_{sessions_, state_.breather(),
                  [this](Session& session) { session.evicted ? host_.output_ready(session) : output_.report(session); }};
   Tracking tracking_{sessions_, pushes_, [this] { events_.observe_keys(); }};
@@ -258,7 +267,8 @@ class ClientLayer final : public GroupClients {
   Monitors monitors_{sessions_, pushes_};
   ClientOutput output_;
   const ClientServices services_;
-  ConfigSync config_sync_{settings_, host_, group_, services_.peers, users_, self_, now_};
+  OwnChanges own_changes_{services_};
+  ConfigSync config_sync_{settings_, host_, group_, own_changes_, users_, now_};
   SharedSettings shared_settings_{settings_, host_, actions_, now_};
   RdbSaver rdb_saver_{group_, host_, settings_, statistics_, now_};
   RunningCommand running_;
@@ -272,11 +282,13 @@ class ClientLayer final : public GroupClients {
   Backpressure backpressure_{services_};
   ClientBudget budget_{services_, running_, closer_};
   ClientPause pause_{services_, ready_};
+  ClientKills kills_{services_, own_changes_, users_, closer_, ready_};
 
   // Redis replicas, push messages and proxies
   RedisReplicas redis_replicas_{services_, actions_, closer_, commit_protocol_};
   Events events_{services_, running_, pubsub_, tracking_, closer_, redis_replicas_};
-  ProxiedClients proxied_{services_, commit_protocol_.network(), users_, pubsub_, pushes_, events_, closer_, ready_};
+  ProxiedClients proxied_{services_, commit_protocol_.network(), users_, kills_, pubsub_, pushes_, events_, closer_,
+                          ready_};
 
   // Checks and error replies
   Redirects redirects_;

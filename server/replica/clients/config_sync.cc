@@ -5,11 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/replica/clients/cross_shard/other_shards.h"
 #include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/change_times.h"
-#include "server/replica/state/connection_id.h"
-#include "server/replica/state/entry_payload.h"
 
 namespace redraft::replica {
 namespace {
@@ -18,15 +15,25 @@ constexpr std::uint64_t kBarrierRetry_us = 50'000;
 constexpr std::uint64_t kOversizeRetry_us = 10'000'000;
 constexpr const char* kNodeRecordSuffix = "-node";
 
-// Returns the connection id under which ConfigSync proposes its changes. It uses session number 0, which no client has.
-std::uint64_t own_connection(const Self& self) {
-  return ConnectionId{static_cast<std::uint32_t>(self.boot), 0}.in_log();
+// Returns the origin of the users that `store` has after the changes in `log`.
+UsersFrom origin_after(const store::Store& store, std::span<const UserChange> log) {
+  std::string record = store.setting(kRestoredUsers).value_or("");
+  for (const UserChange& change : log) {
+    for (std::size_t i = 0; change.settings && i + 1 < change.words.size(); i += 2) {
+      if (change.words[i] == kRestoredUsers) record = change.words[i + 1];
+    }
+  }
+  return record.empty() ? UsersFrom::kCluster : UsersFrom::kBackup;
 }
 
 }  // namespace
 
-ConfigPlan ConfigSync::plan(const commands::AclUsers& users) const {
-  return plan_config(lines_, recorded_ ? &*recorded_ : nullptr, *group_.state().store(), users);
+ConfigPlan ConfigSync::plan(const commands::AclUsers& users, UsersFrom origin) const {
+  return plan_config(lines_, recorded_ ? &*recorded_ : nullptr, *group_.state().store(), users, origin);
+}
+
+UsersFrom ConfigSync::origin_of_users() const {
+  return origin_after(*group_.state().store(), {});
 }
 
 void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
@@ -37,11 +44,12 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
   if (!had_record) write_record();
   const bool changed = recorded_ && recorded_->differs_for_cluster(lines_);
   std::vector<UserChange> expected(log.begin(), log.end());
-  if (lines_.size() > 1 || recorded_ != ConfigRecord(lines_)) {
+  const UsersFrom origin = origin_after(store, log);
+  if (lines_.size() > 1 || recorded_ != ConfigRecord(lines_) || origin == UsersFrom::kBackup) {
     step_ = Step::kWait;
     // This first plan is provisional, because this node's log may be out of date. `send_changes` plans again after the
     // read barrier.
-    const ConfigPlan first = plan(users_after(store, log));
+    const ConfigPlan first = plan(users_after(store, log), origin);
     const bool knows_users = has_cluster && (!log.empty() || !store.users().empty());
     if (knows_users) expected.insert(expected.end(), first.changes.begin(), first.changes.end());
     const bool has_cluster_lines = ConfigRecord(ConfigLines()).differs_for_cluster(lines_);
@@ -53,8 +61,9 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
 }
 
 bool ConfigSync::work_is_left() const {
-  return (step_ == Step::kBarrier && group_.reads().passed() >= round_) ||
-         (step_ == Step::kSent && unconfirmed_ == 0) || (step_ == Step::kDone && (record_is_due_ || must_check_files_));
+  return (step_ == Step::kBarrier && group_.reads().passed() >= round_) || step_ == Step::kApplied ||
+         (step_ == Step::kSentOverBackup && origin_of_users() == UsersFrom::kCluster) ||
+         (step_ == Step::kDone && (record_is_due_ || must_check_files_));
 }
 
 void ConfigSync::turn() {
@@ -71,10 +80,14 @@ void ConfigSync::turn() {
       if (group_.reads().passed() >= round_) return send_changes();
       if (!group_.reads().waiting()) retry_after(kBarrierRetry_us);  // the ReadIndex round was cancelled
       return;
+    case Step::kSentOverBackup:
+      if (origin_of_users() == UsersFrom::kCluster) return finish();
+      [[fallthrough]];
     case Step::kSent:
-      if (unconfirmed_ == 0) return finish();
       if (now_.monotonic_us >= retry_us_ || group_.raft()->term().value != term_) retry_after(0);
       return;
+    case Step::kApplied:
+      return finish();
     case Step::kDone:
       if (std::exchange(must_check_files_, false)) retire_edits_in_files();
       if (std::exchange(record_is_due_, false)) write_record();
@@ -133,62 +146,36 @@ void ConfigSync::send_changes() {
       record_is_stale_ = true;
     }
   }
-  ConfigPlan planned = plan(group_.state().users());
+  const UsersFrom origin = origin_of_users();
+  ConfigPlan planned = plan(group_.state().users(), origin);
   warnings_ = std::move(planned.warnings);
+  if (origin == UsersFrom::kBackup) planned.changes.push_back({true, {std::string(kRestoredUsers), ""}});
   if (planned.changes.empty()) return finish();
   if (planned.reasons != reasons_) {
     reasons_ = std::move(planned.reasons);
     for (const std::string& reason : reasons_) host_.log(LogLevel::kWarning, reason);
   }
   withholds_data_ = withholds_data_ || planned.changes_users;
-  step_ = Step::kSent;
+  step_ = origin == UsersFrom::kBackup ? Step::kSentOverBackup : Step::kSent;
   term_ = group_.raft()->term().value;
   retry_us_ = now_.monotonic_us + Group::kDoubtAfter_us;
-  if (send_to_home(planned.changes)) return;
-  unconfirmed_ = planned.changes.size();
-  for (const UserChange& change : planned.changes) {
-    if (!send(change)) return;
-  }
+  const auto finish = [this, attempt = round_](std::string_view reply) {
+    if (step_ == Step::kSent && attempt == round_) applied(reply);
+  };
+  // A restored shard has yet to meet its home shard, and must not admit the backup's passwords until then.
+  const OwnChanges::Sent sent = origin == UsersFrom::kBackup ? own_changes_.send_to_own_group(planned.changes)
+                                                             : own_changes_.send(planned.changes, finish);
+  if (sent != OwnChanges::Sent::kTooLarge) return;
+  host_.log(LogLevel::kWarning,
+            "A changed line of this node's configuration exceeds the 1 MB that a follower can send to the leader. "
+            "Run CLUSTER FAILOVER on this node to apply it");
+  retry_us_ = now_.monotonic_us + kOversizeRetry_us;
 }
 
-// Sends all changes as one request to the home shard. Returns false if the cluster has no other shards.
-bool ConfigSync::send_to_home(std::span<const UserChange> changes) {
-  unconfirmed_ = 1;
-  const Caller origin{self_.node, own_connection(self_), round_};
-  return other_shards_->change_catalog(changes, [this, origin](std::string_view reply) { applied(origin, reply); });
-}
-
-// Proposes one change, or forwards it to the leader. Returns false if that is not possible now and must be retried.
-bool ConfigSync::send(const UserChange& change) {
-  const CommandHeader header{
-      .id = change.settings ? commands::CommandId::kSetSetting : commands::CommandId::kChangeUsers,
-      .connection = own_connection(self_),
-      .number = round_};
-  const std::string node = std::to_string(self_.node);
-  std::vector<std::string_view> arguments{node};
-  arguments.insert(arguments.end(), change.words.begin(), change.words.end());
-  if (group_.leading()) {
-    if (group_.takes_writes()) group_.log(header, arguments);
-    return group_.takes_writes();
-  }
-  if (!Pipeline::fits(encoded_size(header, arguments))) {
-    host_.log(LogLevel::kWarning,
-              "A changed line of this node's configuration exceeds the 1 MB that a follower can send to the leader. "
-              "Run CLUSTER FAILOVER on this node to apply it");
-    retry_us_ = now_.monotonic_us + kOversizeRetry_us;
-    return false;
-  }
-  std::string encoded;
-  append_command(encoded, header, arguments);
-  return peers_.forward(group_.raft()->leader().value, encoded);
-}
-
-void ConfigSync::applied(const Caller& origin, std::string_view reply) {
-  if (step_ != Step::kSent || origin.connection != own_connection(self_) || origin.number != round_) return;
+void ConfigSync::applied(std::string_view reply) {
   // In a sharded cluster a change may fail for a while. The next attempt finds out what is still missing.
-  if (reply.starts_with("-TRYAGAIN") || reply.starts_with("-INDOUBT") || reply.starts_with("-CLUSTERDOWN")) return;
-  ensure(unconfirmed_ > 0, "each change of an attempt is logged at most once");
-  --unconfirmed_;
+  if (OwnChanges::is_temporary(reply)) return;
+  step_ = Step::kApplied;
   if (!reply.starts_with('-')) return;
   warnings_.push_back("The cluster refused a changed line of this node's configuration: " +
                       std::string(reply.substr(1, reply.find('\r') - 1)));

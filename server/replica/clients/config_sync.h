@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/replica/clients/own_changes.h"
 #include "server/replica/clients/users.h"
 #include "server/replica/group/group.h"
 #include "server/replica/host.h"
@@ -17,8 +18,6 @@
 
 namespace redraft::replica {
 
-class OtherShards;
-
 // Applies the cluster-wide settings and users from this node's configuration to the cluster, once per start. After a
 // read barrier this class plans the changes, proposes them or forwards them to the leader like a CONFIG SET, and waits
 // until they are applied on this node. Only then does it save the configuration lines in the record file, so a node
@@ -26,20 +25,15 @@ class OtherShards;
 class ConfigSync {
  public:
   // All arguments must outlive this object.
-  ConfigSync(const Settings& settings, Host& host, Group& group, Peers& peers, Users& users, const Self& self,
-             const Time& now)
-      : settings_(settings), host_(host), group_(group), peers_(peers), users_(users), self_(self), now_(now) {}
-
-  void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
+  ConfigSync(const Settings& settings, Host& host, Group& group, OwnChanges& own_changes, Users& users, const Time& now)
+      : settings_(settings), host_(host), group_(group), own_changes_(own_changes), users_(users), now_(now) {}
 
   // Starts the synchronization. Also initializes `Users` with the users that will exist once the unapplied changes in
   // `log` and this node's own changes are applied.
   void start(std::span<const UserChange> log, bool has_cluster);
   void turn();
   [[nodiscard]] bool work_is_left() const;
-  [[nodiscard]] bool awaits_leader() const { return step_ == Step::kSent; }
-  // Reports that a change of settings or users from this node has been applied.
-  void applied(const Caller& origin, std::string_view reply);
+  [[nodiscard]] bool awaits_leader() const { return step_ == Step::kSent || step_ == Step::kSentOverBackup; }
   // Reports that any change of settings or users has been applied.
   void cluster_changed() { must_check_files_ = true; }
 
@@ -58,28 +52,26 @@ class ConfigSync {
   void acl_load_applied();
 
  private:
-  enum class Step : std::uint8_t { kWait, kBarrier, kSent, kDone };
+  enum class Step : std::uint8_t { kWait, kBarrier, kSentOverBackup, kSent, kApplied, kDone };
 
   [[nodiscard]] std::set<std::string> outdated_edits(const ConfigRecord& record, const ConfigLines& lines,
                                                      const Values& values) const;
   void retire_edits_in_files();
   void send_changes();
-  [[nodiscard]] bool send(const UserChange& change);
-  [[nodiscard]] bool send_to_home(std::span<const UserChange> changes);
+  void applied(std::string_view reply);
+  [[nodiscard]] UsersFrom origin_of_users() const;
   void retry_after(std::uint64_t delay_us);
   void finish();
   void read_record();
   void write_record();
-  [[nodiscard]] ConfigPlan plan(const commands::AclUsers& users) const;
+  [[nodiscard]] ConfigPlan plan(const commands::AclUsers& users, UsersFrom origin) const;
 
   const Settings& settings_;
   Host& host_;
   Group& group_;
-  Peers& peers_;
+  OwnChanges& own_changes_;
   Users& users_;
-  const Self& self_;
   const Time& now_;
-  OtherShards* other_shards_ = nullptr;  // set before the node starts
 
   ConfigLines lines_;
   std::optional<ConfigRecord> recorded_;  // the content of the record file, if it is known
@@ -92,12 +84,11 @@ class ConfigSync {
   bool withholds_data_ = false;
 
   Step step_ = Step::kDone;
-  // In steps kWait and kSent, the time at which the next attempt begins.
+  // In step kWait, and while changes are sent, the time at which the next attempt begins.
   std::uint64_t retry_us_ = 0;
-  // The ReadIndex round that step kBarrier waits for. It is also the command number of the changes that are then sent.
+  // The ReadIndex round that step kBarrier waits for. It also names the attempt that follows.
   std::uint64_t round_ = 0;
-  std::uint64_t term_ = 0;             // in step kSent, the term in which the changes were sent
-  std::size_t unconfirmed_ = 0;        // in step kSent, the number of sent changes that are not applied yet
+  std::uint64_t term_ = 0;             // the term in which the changes were sent
   std::vector<std::string> reasons_;   // the reasons for the changes, as last written to the server log
   std::vector<std::string> warnings_;  // the warnings that `finish` writes to the server log
 };

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::replica {
 namespace {
@@ -23,7 +24,11 @@ bool depends_on_place(const Session& session, const commands::Command& command,
   if (command.has(commands::kAssignsSlots)) return true;
   if (!session.proxy.active || command.id == commands::CommandId::kClientOnce) return false;
   if (command.where == commands::Where::kLocal) {
-    return command.id == commands::CommandId::kExec || command.is(commands::kAdmin);
+    // A new leader may not have applied the change that has ended a login.
+    const bool logs_in =
+        command.id == commands::CommandId::kAuth || command.id == commands::CommandId::kHello ||
+        (command.id == commands::CommandId::kClientProxied && protocol::is_named<protocol::RestoreLogin>(arguments));
+    return logs_in || command.id == commands::CommandId::kExec || command.is(commands::kAdmin);
   }
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);

@@ -63,6 +63,7 @@ RequestChecks::RequestChecks(const ClientServices& services, Users& users, Confi
 
 bool RequestChecks::admits_run(const Session& session) const {
   if (!session.authenticated || session.subscribed() || session.monitor || session.may_move_to_proxy) return false;
+  if (session.proxy.is_relayed) return false;
   if (session.proxy.active && (session.proxy.redirected || !group_.leading() || proxied_.may_hold())) return false;
   return users_.known() && state_.store() != nullptr && !state_.store()->follows() && !scripts_.busy() &&
          !config_sync_.has_changes() && !config_sync_.withholds_data() && pause_.mode() == local::PauseMode::kNone &&
@@ -125,6 +126,9 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
 // Returns the error if this command may not run at all, inside or outside a transaction, and otherwise an empty string.
 std::string RequestChecks::error_for(Session& session, const Command* command, Arguments arguments) {
   if (command == nullptr || command->is_container) return command_names_.unknown(arguments);
+  if (session.proxy.is_relayed && command->id != CommandId::kClientProxied) {
+    return "NOAUTH A relayed connection accepts only the handshake of a proxy";
+  }
   if (is_above_level(*command, group_)) {
     // A node that has just started may learn a higher level from its log. Until then the leader decides.
     const bool may_rise = command->where == commands::Where::kLeader && state_.replaying();

@@ -1,5 +1,6 @@
 #include "server/replica/clients/users.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -115,6 +116,7 @@ void Users::log_in(Session& session, std::string_view name) {
   if (session.user != "default") logged_in_.emplace(session.user, session.id());
   session.login.user_id = user->id;
   session.login.restricted = !user->unrestricted();
+  session.login.password_hash.clear();
   session.authenticated = true;
   session.parser.set_authenticated(true);  // lifts the low request limits for unauthenticated connections
 }
@@ -123,10 +125,23 @@ void Users::forget(const Session& session) {
   logged_in_.erase({session.user, session.id()});
 }
 
+bool Users::could_log_in_again(const Session& session) const {
+  const AclUser* const user = present().find(session.user);
+  if (user == nullptr || !user->enabled) return false;
+  const bool is_certified = std::ranges::count(session.address().certified_users, session.user) != 0;
+  return user->no_password || user->has_password(session.login.password_hash) || is_certified;
+}
+
+void Users::deny_all(Session& session) {
+  session.login.user_id = UINT32_MAX;
+  session.login.restricted = true;
+}
+
 void Users::log_out(Session& session) {
   forget(session);
   session.user = "default";
   session.login.user_id = 0;
+  session.login.password_hash.clear();
   if (session.address().own_process) {
     session.authenticated = true;
     return session.parser.set_authenticated(true);
@@ -174,7 +189,8 @@ void Users::follow_change(Session& session) {
   if (user != nullptr) session.login.restricted = !user->unrestricted();
   if (!session.authenticated && session.login.user_id == 0 && users_.open_to_strangers()) log_in(session, "default");
   const bool ends = user == nullptr || (session.login.restricted && session.subscribed() && !may_listen(session));
-  if (ends && !session.closing) close_(session);
+  if (session.closing) return;
+  ends ? close_(session) : on_change_(session);
 }
 
 bool Users::may_listen(const Session& session) const {

@@ -33,10 +33,15 @@ class Users {
   using Arguments = std::span<const std::string_view>;
 
   // All references must outlive this object. `applied` holds the users of the applied state. `close` closes a
-  // connection after its pending replies.
+  // connection after its pending replies, and `on_change` is called for a session whose user may have changed.
   Users(const Settings& settings, const commands::AclUsers& applied, Sessions& sessions, store::Breather& breather,
-        std::function<void(Session&)> close)
-      : settings_(settings), users_(applied), sessions_(sessions), breather_(breather), close_(std::move(close)) {}
+        std::function<void(Session&)> close, std::function<void(Session&)> on_change)
+      : settings_(settings),
+        users_(applied),
+        sessions_(sessions),
+        breather_(breather),
+        close_(std::move(close)),
+        on_change_(std::move(on_change)) {}
 
   // Returns the users against which clients are currently checked.
   [[nodiscard]] const commands::AclUsers& present() const { return state_ == State::kExpected ? expected_ : users_; }
@@ -49,6 +54,10 @@ class Users {
   void log_out(Session& session);
   // Called when the session has disconnected.
   void forget(const Session& session);
+  // Returns true if the password or certificate with which the session has logged in is still valid.
+  [[nodiscard]] bool could_log_in_again(const Session& session) const;
+  // Treats the session like one whose user was deleted, so that the reads that it has queued do not run.
+  static void deny_all(Session& session);
 
   // Returns the complete error text if this session may not run the command, and otherwise an empty string. It is
   // called only for the few sessions that are restricted in some way.
@@ -100,6 +109,7 @@ class Users {
   Sessions& sessions_;
   store::Breather& breather_;
   std::function<void(Session&)> close_;
+  std::function<void(Session&)> on_change_;
   State state_ = State::kUnknown;
   bool provisional_ = false;
   commands::AclUsers expected_;  // used in State::kExpected

@@ -19,6 +19,7 @@
 #include "server/replica/metrics/hot_keys.h"
 #include "server/replica/session.h"
 #include "server/replica/settings/settings.h"
+#include "server/replica/state/revocations.h"
 #include "server/replica/statistics.h"
 #include "server/store/breather.h"
 
@@ -65,6 +66,13 @@ struct StreamPosition {
 
 struct AclLine;
 
+// A CLIENT KILL that has closed the clients of this node.
+struct Kill {
+  KillScope scope;
+  std::string reply = {};  // for the caller; empty in a transaction, whose reply cannot wait
+  bool closes_caller = false;
+};
+
 // All that node-local commands ask of the node they run on. NodeActions implements it; tests have a small one. Called
 // from the loop thread, inside the handler only.
 //
@@ -107,6 +115,9 @@ class Actions {
   // Closes the connection. For the caller's own session the reply still goes out first. A waiter of the session is
   // withdrawn through the log (redis-semantics, "Blocking").
   virtual void kill(Session& session) = 0;
+  // Carries a CLIENT KILL to the other nodes, and to the proxied clients that no node has at the moment. Returns false,
+  // and does nothing, if no login depends on that.
+  [[nodiscard]] virtual bool revoke_logins(Session& /*caller*/, const Kill& /*kill*/) { return false; }
   // Ends the wait of a blocked client as if timed out, or with "UNBLOCKED client unblocked via CLIENT UNBLOCK". False
   // when it does not wait in a command that may be unblocked.
   [[nodiscard]] virtual bool unblock(Session& session, bool with_error) = 0;

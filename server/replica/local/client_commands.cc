@@ -3,6 +3,7 @@
 
 #include "resp/number.h"
 #include "server/commands/table/connection.h"
+#include "server/proxy_protocol/ids.h"
 #include "server/replica/local/client_filter.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/state/shards/replaced_groups.h"
@@ -165,28 +166,37 @@ void client_list(LocalContext& context) {
 // redis.io/commands/client-kill: the old form with one address, or options.
 void client_kill(LocalContext& context) {
   const bool old_form = context.arguments.size() == 3;
-  std::optional<ClientFilter> filter;
-  if (!old_form) {
-    filter = ClientFilter::parse(context, true);
-    if (!filter) return;
-  }
+  // The old form means ADDR, and does not skip the caller.
+  LocalContext as_filter = context;
+  const std::array<std::string_view, 4> by_address{"client", "kill", "addr", context.arguments[2]};
+  if (old_form) as_filter.arguments = by_address;
+  const std::optional<ClientFilter> filter = ClientFilter::parse(as_filter, !old_form);
+  if (!filter) return;
   std::vector<std::uint64_t> chosen;
   context.actions.each_session([&](Session& session) {
-    if (filter ? filter->matches(session) : session.address().peer == context.arguments[2]) {
-      chosen.push_back(session.client_id());
-    }
+    if (filter->matches(session)) chosen.push_back(session.client_id());
   });
-  // The reply first: killing the caller itself must not lose it.
-  if (!old_form) {
-    context.reply.integer(static_cast<std::int64_t>(chosen.size()));
-  } else if (chosen.empty()) {
-    context.reply.error("ERR No such client");
-  } else {
-    context.reply.ok();
+  const std::uint64_t caller = context.session.client_id();
+  const std::string counted = ':' + std::to_string(chosen.size()) + "\r\n";
+  const std::string reply = !old_form ? counted : chosen.empty() ? "-ERR No such client\r\n" : "+OK\r\n";
+  bool is_revoked = false;
+  if (std::optional<KillScope> scope = filter->scope()) {
+    // An address that was found here belongs to no client elsewhere. A proxied client's id outlasts its address.
+    const bool is_found = !scope->address.empty() && !chosen.empty();
+    if (is_found && chosen.size() == 1) {
+      scope->address.clear();
+      scope->client_id = chosen.front();
+    }
+    const Kill kill{*scope, context.in_transaction ? "" : reply, std::ranges::count(chosen, caller) != 0};
+    is_revoked = (!is_found || std::ranges::any_of(chosen, protocol::is_proxied_id)) &&
+                 context.actions.revoke_logins(context.session, kill);
   }
+  // The reply first: killing the caller itself must not lose it.
+  const bool replies_later = is_revoked && !context.in_transaction;
+  if (!replies_later) context.reply.raw(reply);
   for (const std::uint64_t id : chosen) {
     Session* session = context.actions.find_session(id);
-    if (session != nullptr) context.actions.kill(*session);
+    if (session != nullptr && !(replies_later && id == caller)) context.actions.kill(*session);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "resp/number.h"
+#include "server/proxy_protocol/ids.h"
 #include "server/replica/local/handlers.h"
 
 namespace redraft::replica::local {
@@ -165,6 +166,14 @@ bool read_client_ids(LocalContext& context, std::size_t& at, bool negated, std::
   return true;
 }
 
+// Adds an option other than ID to the scope.
+void narrow_scope(KillScope& scope, std::string_view option, std::string_view value) {
+  std::string* const field = option == "user" ? &scope.user : option == "addr" ? &scope.address : nullptr;
+  const bool fits = field != nullptr && !value.empty() && value.size() <= KillScope::kTextMax;
+  if (field != nullptr) *field = fits ? value : "";
+  if (!fits && option != "skipme") scope.is_exact = false;
+}
+
 }  // namespace
 
 std::string client_flags(const Session& session) {
@@ -205,6 +214,7 @@ std::optional<ClientFilter> ClientFilter::parse(LocalContext& context, bool skip
   ClientFilter filter;
   ClientConditionReader reader(context);
   filter.conditions_["skipme"] = reader.read("skipme", false, skip_caller ? "yes" : "no");
+  KillScope scope;
   std::set<std::uint64_t> ids;
   std::set<std::uint64_t> excluded_ids;
   store::Steps steps(context.actions.breather());
@@ -221,12 +231,17 @@ std::optional<ClientFilter> ClientFilter::parse(LocalContext& context, bool skip
       if (!read_client_ids(context, at, negated, negated ? excluded_ids : ids)) return std::nullopt;
       continue;
     }
-    Condition condition = reader.read(name, negated, context.arguments[at++]);
+    const std::string_view value = context.arguments[at++];
+    Condition condition = reader.read(name, negated, value);
     if (!condition) return std::nullopt;
+    narrow_scope(scope, option, value);
     filter.conditions_[option] = [negated, holds = std::move(condition)](const Session& one) {
       return holds(one) != negated;
     };
   }
+  if (ids.size() == 1) scope.client_id = *ids.begin();
+  if (ids.size() > 1 || !excluded_ids.empty()) scope.is_exact = false;
+  if (ids.empty() || std::ranges::any_of(ids, protocol::is_proxied_id)) filter.scope_ = std::move(scope);
   filter.conditions_["id"] = [wanted = std::move(ids), unwanted = std::move(excluded_ids)](const Session& one) {
     return (wanted.empty() || wanted.contains(one.client_id())) && !unwanted.contains(one.client_id());
   };

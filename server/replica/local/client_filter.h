@@ -8,6 +8,7 @@
 
 #include "server/replica/local/local.h"
 #include "server/replica/session.h"
+#include "server/replica/state/revocations.h"
 
 namespace redraft::replica::local {
 
@@ -27,9 +28,12 @@ class ClientFilter {
   [[nodiscard]] static bool is_option(std::string_view word);
 
   [[nodiscard]] bool matches(const Session& session) const;
+  // Returns the part of the filter that holds for clients elsewhere, or nothing if it names only clients of this node.
+  [[nodiscard]] const std::optional<KillScope>& scope() const { return scope_; }
 
  private:
   std::map<std::string, Condition> conditions_;  // by option; a repeated option replaces the earlier one
+  std::optional<KillScope> scope_;
 };
 
 }  // namespace redraft::replica::local

@@ -18,6 +18,7 @@ bool authenticate(LocalContext& context, std::string_view name, std::string_view
   const std::string hash = password_hash(password);  // for an unknown user too: it takes as long
   if (user != nullptr && user->enabled && (user->no_password || user->has_password(hash))) {
     context.actions.log_in(context.session, name);
+    context.session.login.password_hash = hash;
     if (name == "default") context.actions.password_accepted(password);
     return true;
   }
@@ -136,9 +137,10 @@ void auth(LocalContext& context) {
   if (context.arguments.size() > 3) return context.reply.error(kSyntaxError);
   const bool with_user = context.arguments.size() == 3;
   const std::string_view user = with_user ? context.arguments[1] : std::string_view("default");
-  const Session& session = context.session;
+  Session& session = context.session;
   if (session.proxy.link != nullptr && session.proxy.link->repeated_auth == session.command_number &&
       session.user == user) {
+    session.login.password_hash = password_hash(context.arguments.back());
     return context.reply.ok();
   }
   if (!with_user && context.actions.users().default_user().no_password) {

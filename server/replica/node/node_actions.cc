@@ -57,6 +57,14 @@ void NodeActions::kill(Session& session) {
   node_.clients().closer().kill(session);
 }
 
+bool NodeActions::revoke_logins(Session& caller, const local::Kill& kill) {
+  ClientLayer& clients = node_.clients();
+  if (!clients.kills().concerns_logins(kill.scope)) return false;
+  if (clients.proxied().proofs().any_shard_lacks(Feature::kRevocations)) return false;
+  clients.kills().revoke(caller, kill);
+  return true;
+}
+
 bool NodeActions::unblock(Session& session, bool with_error) {
   return node_.clients().unblock(session, with_error);
 }
@@ -135,7 +143,7 @@ local::AclLog& NodeActions::acl_log() {
 
 void NodeActions::log_in(Session& session, std::string_view user) {
   node_.clients().users().log_in(session, user);
-  node_.clients().proxied().logged_in(session);
+  node_.clients().proxied().tickets().issue(session);
 }
 
 void NodeActions::random_bytes(std::span<char> into) {

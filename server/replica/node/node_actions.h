@@ -45,6 +45,7 @@ class NodeActions final : public local::Actions {
   void each_session(const std::function<void(Session&)>& visit) override;
   [[nodiscard]] Session* find_session(std::uint64_t id) override;
   void kill(Session& session) override;
+  [[nodiscard]] bool revoke_logins(Session& caller, const local::Kill& kill) override;
   [[nodiscard]] bool unblock(Session& session, bool with_error) override;
   void pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) override;
   void unpause() override;

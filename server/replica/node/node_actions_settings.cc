@@ -42,9 +42,8 @@ void NodeActions::setting_changed(std::string_view name) {
   if (name == "tracking-table-max-keys") tracking().limit_keys(settings().values().tracking_table_max_keys);
   if (name.starts_with("cluster-announce-") || name == "port" || name == "tls-port") node_.announce();
   if (name.ends_with("tls-port")) publish_leader();
-  if (name.starts_with("cluster-secret") && node_.group().state().store() != nullptr) {
-    node_.group().ticket_key().adopt(*node_.group().state().store());
-  }
+  if (name.starts_with("cluster-secret")) node_.peers().secrets_changed();
+  if (is_redraft_secret(name)) node_.clients().secrets_changed();
   if (name.ends_with("-secret")) statistics().secret_set_ms[std::string(name)] = node_.now().monotonic_us / 1000;
   if (name.starts_with("master") || name.starts_with("tls-")) node_.reconnect_source();
   const raft::Raft* raft = node_.group().raft();

@@ -191,11 +191,6 @@ void ShardServices::change_indexes(Session& session, std::span<const std::string
   });
 }
 
-void ShardServices::admin_entry_applied(const Caller& origin, std::string_view reply) {
-  calls_.applied(origin, reply);
-  catalog_.note_change();
-}
-
 // ---- PUBLISH
 
 void ShardServices::publish(const Relay::Message& message, std::optional<MessageRoute> route) {

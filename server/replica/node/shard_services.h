@@ -45,7 +45,8 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   // OtherShards
   bool change_catalog(std::span<const UserChange> changes, std::function<void(std::string_view reply)> finish) override;
   void change_indexes(Session& session, std::span<const std::string_view> command) override;
-  void admin_entry_applied(const Caller& origin, std::string_view reply) override;
+  void admin_entry_applied(const Caller& origin, std::string_view reply) override { calls_.applied(origin, reply); }
+  void catalog_changed() override { catalog_.note_change(); }
   void publish(const Relay::Message& message, std::optional<MessageRoute> route) override;
   bool count_home_receivers(std::string_view channel, bool sharded,
                             std::function<void(std::uint64_t count)> finish) override;

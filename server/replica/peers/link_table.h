@@ -39,6 +39,7 @@ struct PeerLink {
   bool between_shards = false;  // the link belongs to ShardLinks, and is never `ready`
   std::string nonce;
   std::string peer_nonce;
+  std::string peer_proof;  // the newest one; a proven link ends when no accepted secret has signed it
   raft::Handshake peer;
 };
 

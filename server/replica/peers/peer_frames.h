@@ -34,7 +34,8 @@ enum FrameKind : char {
   kIdentityReport = 25,  // shards/map/identity_check.cc; from feature level 4
   kDrain = 30,           // CLUSTER DRAIN for the receiver: u8 drained; from feature level 4
   kProbe = 31,           // peers/path_monitor.cc, on the bulk lane; from feature level 6
-  // The following frames are sent only on links between shards, where no others follow the handshake.
+  kRenewedProof = 32,    // the sender's proof under its present secrets, on any link; from feature level 7
+  // The following frames are sent only on links between shards. Only kRenewedProof is sent there too.
   kShardMessage = 21,    // a whole message (shards/link/shard_envelope.h)
   kShardPiece = 22,      // a part of a message
   kShardLastPiece = 23,  // the part that completes it

@@ -129,6 +129,11 @@ void Peers::link_input(LinkId id, SharedBytes frame, Time now) {
     return;
   }
   if (!link->proven) return refuse(*link, "sent a frame before authenticating");
+  if (kind == kRenewedProof) {
+    link->peer_proof = body;
+    if (!is_proof_valid(*link)) refuse(*link, std::string(Mismatches::kOtherSecret));
+    return;
+  }
   if (link->between_shards) {
     if (!shard_links_.receive(*link, kind, body)) refuse(*link, "sent a frame that is not valid between shards");
     return;

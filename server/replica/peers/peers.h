@@ -156,6 +156,8 @@ class Peers {
   // Returns the number of unsent bytes on the bulk link to `node`, by which senders limit how much they queue.
   [[nodiscard]] std::size_t unsent_bulk(std::uint64_t node) const;
   [[nodiscard]] bool has_cluster() const;
+  // Closes the links that only a removed cluster-secret has proven, and proves the present ones on all others.
+  void secrets_changed();
   // Rebuilds the first Raft configuration, if this node bootstrapped the cluster and no member has ever had an entry.
   [[nodiscard]] std::optional<raft::Configuration> lost_configuration() const {
     return bootstrap_.lost_configuration();
@@ -183,6 +185,8 @@ class Peers {
   // Closes the link. The second form also sends the reason to the peer, which must be authenticated.
   void refuse(PeerLink& link, const std::string& reason, bool timed_out = false);
   void refuse(PeerLink& link, Refusal why, const std::string& reason);
+  [[nodiscard]] std::string own_proof(const PeerLink& link) const;
+  [[nodiscard]] bool is_proof_valid(const PeerLink& link) const;
   [[nodiscard]] std::string proof_of(const std::string& to_nonce, const std::string& from_nonce,
                                      std::uint64_t node) const;
   [[nodiscard]] std::string proof_of_replacement(const std::string& nonce, const std::string& replaced_group) const;

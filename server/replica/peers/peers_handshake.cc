@@ -46,8 +46,7 @@ void Peers::send_handshake(PeerLink& link, bool with_proof) {
   own.hostname = settings_.values().announce_hostname;
   own.nonce = link.nonce;
   if (with_proof) {
-    own.proof =
-        link.between_shards ? shard_proof(link, true) : proof_of(link.peer_nonce, link.nonce, identity_.node_id);
+    own.proof = own_proof(link);
     const bool serves = leader_status_.role == raft::Role::kLeader && !fence_.in_doubt() && !fence_.raised();
     if (serves && own.group.value == 0) own.group = raft::GroupId{kServingLeader};
   } else if (link.dialled_node == 0 && relation_to_(link.peer.cluster_id) == Relation::kHasReplaced) {
@@ -57,6 +56,29 @@ void Peers::send_handshake(PeerLink& link, bool with_proof) {
   frame.header.push_back(with_proof ? kProof : (link.lane == Lane::kControl ? kHelloControl : kHelloBulk));
   frame.header += raft::encode_handshake(own);
   host_.send(link.id, std::move(frame));
+}
+
+std::string Peers::own_proof(const PeerLink& link) const {
+  return link.between_shards ? shard_proof(link, true) : proof_of(link.peer_nonce, link.nonce, identity_.node_id);
+}
+
+bool Peers::is_proof_valid(const PeerLink& link) const {
+  return is_same_proof(link.peer_proof, link.between_shards
+                                            ? shard_proof(link, false)
+                                            : proof_of(link.nonce, link.peer_nonce, link.peer.node.value));
+}
+
+// The renewed proofs let the links outlast a change by the manual, so that no message between the nodes is lost.
+void Peers::secrets_changed() {
+  for (const LinkId id : table_.ids()) {
+    PeerLink* const link = table_.find(id);
+    if (link == nullptr || !link->proven) continue;
+    if (!is_proof_valid(*link)) {
+      refuse(*link, "has proven only a cluster-secret that was removed");
+    } else if (has(Feature::kRenewedProofs, link->peer.features.highest)) {
+      table_.send(id, kRenewedProof, own_proof(*link));
+    }
+  }
 }
 
 std::string Peers::proof_of(const std::string& to_nonce, const std::string& from_nonce, std::uint64_t node) const {
@@ -158,9 +180,8 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
       peer->cluster_id != link.peer.cluster_id || peer->incarnation != link.peer.incarnation) {
     return refuse(link, "sent an authentication frame that does not match its handshake");
   }
-  const std::string expected =
-      link.between_shards ? shard_proof(link, false) : proof_of(link.nonce, link.peer_nonce, peer->node.value);
-  if (!is_same_proof(peer->proof, expected)) {
+  link.peer_proof = peer->proof;
+  if (!is_proof_valid(link)) {
     if (link.between_shards) shard_links_.link_unproven(link.dialled_node);
     return refuse(link, std::string(Mismatches::kOtherSecret));
   }

@@ -34,9 +34,22 @@ namespace redraft::replica {
 inline constexpr std::string_view kRestoredSettings = "restored-settings";
 inline constexpr std::uint64_t kRestoredTime_us = 1;
 
-// These records are copied to all shards in the same way. See group/ticket_key.h and state/change_times.h.
+// A restore sets this record to "yes". A node that finds it so brings the users of its configuration into force, and
+// empties it.
+inline constexpr std::string_view kRestoredUsers = "restored-users";
+
+// These records are copied to all shards in the same way. See group/ticket_key.h, and change_times.h, revocations.h and
+// former_credentials.h in state/.
 inline constexpr std::string_view kTicketKey = "all-nodes:ticket-key";
 inline constexpr std::string_view kChangeTimes = "all-nodes:change-times";
+inline constexpr std::string_view kRevocations = "all-nodes:revocations";
+inline constexpr std::string_view kFormerPasswords = "all-nodes:former-passwords";
+inline constexpr std::string_view kFormerUsers = "all-nodes:former-users";
+
+// From feature level 7, setting one of these names changes a record above, and the name itself is not stored. They
+// travel as settings because an older release takes any unknown change of users for ACL LOAD.
+inline constexpr std::string_view kRevoke = "all-nodes:revoke";
+inline constexpr std::string_view kUserEdited = "all-nodes:user-edited";
 
 // `CONFIG SET from-config NAME` takes a directive's value from the configuration again, and removes its stored value.
 // As a form of CONFIG SET it needs the same permission, and works at feature level 4.

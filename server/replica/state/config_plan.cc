@@ -2,10 +2,12 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "server/replica/settings/shared_setting.h"
+#include "server/replica/state/former_credentials.h"
 #include "server/replica/state/own_users.h"
 #include "server/replica/state/password_hash.h"
 
@@ -26,8 +28,14 @@ std::string how_to_set(const Directive& directive, const std::string& value) {
 class ConfigPlanner {
  public:
   ConfigPlanner(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
-                const commands::AclUsers& users)
-      : lines_(lines), previous_(previous), store_(store), users_(users), password_(value_of(kPasswordLine, "")) {}
+                const commands::AclUsers& users, UsersFrom origin)
+      : lines_(lines),
+        previous_(previous),
+        store_(store),
+        users_(users),
+        origin_(origin),
+        former_(store),
+        password_(value_of(kPasswordLine, "")) {}
 
   ConfigPlan run() && {
     for (const Directive& directive : all_directives()) {
@@ -61,8 +69,31 @@ class ConfigPlanner {
     const auto line = lines_.find(name);
     return line == lines_.end() ? std::string(otherwise) : line->second;
   }
-  [[nodiscard]] bool changed(std::string_view name) const {
-    return previous_ != nullptr && previous_->differs(name, lines_);
+  [[nodiscard]] bool is_credential(std::string_view line) const {
+    return lines_.contains(line) && (line == kPasswordLine || line.starts_with(kUserLinePrefix));
+  }
+  [[nodiscard]] bool differs_from_record(std::string_view line) const {
+    return previous_ != nullptr && previous_->differs(line, lines_);
+  }
+  [[nodiscard]] bool changed(std::string_view line) const {
+    if (!is_credential(line)) return differs_from_record(line);
+    return origin_ == UsersFrom::kBackup || (differs_from_record(line) && !is_known_to_cluster(line));
+  }
+  // Returns true if the cluster has had this credential already. The file is then a stale copy, or it follows a change
+  // that commands are making. A line that turns a user off is never stale.
+  [[nodiscard]] bool is_known_to_cluster(std::string_view line) const {
+    if (line == kPasswordLine) {
+      const std::string hash = local::requirepass_hash(password_);
+      return !password_.empty() && (users_.default_user().has_password(hash) || former_.had_password("default", hash));
+    }
+    const std::string name = user_of(line);
+    const commands::AclUser* const wanted = wanted_.find(name);
+    const commands::AclUser* const present = users_.find(name);
+    if (wanted == nullptr || !wanted->enabled) return false;
+    const auto would_return = [&](const std::string& hash) {
+      return former_.had_password(name, hash) && (present == nullptr || !present->has_password(hash));
+    };
+    return std::ranges::any_of(wanted->passwords, would_return) || former_.had_rules(name, wanted->describe());
   }
   [[nodiscard]] std::vector<std::string> default_user_change() const {
     return user_definition("default", value_of(kDefaultUserLine, kBuiltInDefaultRules), password_);
@@ -79,8 +110,12 @@ class ConfigPlanner {
   void explain(std::string_view line, const std::string& action) {
     const bool removed = !lines_.contains(line);
     const std::string_view name = title_of(line);
-    plan_.reasons.push_back(fmt::format("'{}' {} this node's configuration since its last start: {} on all nodes", name,
-                                        removed ? "was removed from" : "has changed in", action));
+    plan_.reasons.push_back(
+        origin_ == UsersFrom::kBackup && is_credential(line)
+            ? fmt::format("'{}' in this node's configuration overrules the restored data: {} on all nodes", name,
+                          action)
+            : fmt::format("'{}' {} this node's configuration since its last start: {} on all nodes", name,
+                          removed ? "was removed from" : "has changed in", action));
   }
   void warn(std::string_view line, const std::string& why, const std::string& advice) {
     const bool removed = !lines_.contains(line);
@@ -95,7 +130,11 @@ class ConfigPlanner {
     settings_.words.push_back(value);
   }
   void change_user(std::vector<std::string> words) {
+    const std::string user = words[1];
     plan_.changes.push_back({false, std::move(words)});
+    if (has(Feature::kFormerCredentials, store_.feature_level())) {
+      plan_.changes.push_back({true, {std::string(kUserEdited), user}});
+    }
     plan_.changes_users = true;
   }
 
@@ -145,6 +184,11 @@ class ConfigPlanner {
                        (has_line || user.passwords.size() == 1);
     if (locks_ || (changed(kPasswordLine) && !exact)) {
       if (!locks_) explain(kPasswordLine, "setting it");
+      if (!accepted && former_.had_password("default", hash)) {
+        plan_.warnings.emplace_back(
+            "The requirepass of this node's configuration is in force again, although the cluster had replaced it. If "
+            "that password has leaked, change it now");
+      }
       if (local::is_hashed_requirepass(password_) && !has(Feature::kHashedRequirepass, store_.feature_level())) {
         change_user(default_password_change(password_, first_level_with(Feature::kHashedRequirepass)));
       } else {
@@ -155,6 +199,9 @@ class ConfigPlanner {
     }
     if (!accepted && !has_line && !changed(kDefaultUserLine)) {
       warn(kPasswordLine, "the cluster has another password", "To apply it, run CONFIG SET requirepass <password>");
+    } else if (!has_line && user.passwords.size() > 1 && differs_from_record(kPasswordLine)) {
+      warn(kPasswordLine, "the cluster accepts that password beside others",
+           "To remove the others, run CONFIG SET requirepass <password>");
     }
     return false;
   }
@@ -204,6 +251,8 @@ class ConfigPlanner {
   const ConfigRecord* const previous_;
   const store::Store& store_;
   const commands::AclUsers& users_;
+  const UsersFrom origin_;
+  const FormerCredentials former_;
   const std::string password_;
   commands::AclUsers wanted_;  // the users as this node's configuration defines them
   bool locks_ = false;         // the cluster needs no password now, but this node's configuration requires one
@@ -214,8 +263,8 @@ class ConfigPlanner {
 }  // namespace
 
 ConfigPlan plan_config(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
-                       const commands::AclUsers& users) {
-  return ConfigPlanner(lines, previous, store, users).run();
+                       const commands::AclUsers& users, UsersFrom origin) {
+  return ConfigPlanner(lines, previous, store, users, origin).run();
 }
 
 }  // namespace redraft::replica

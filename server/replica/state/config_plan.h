@@ -22,9 +22,15 @@ struct ConfigPlan {
   std::vector<std::string> warnings;
 };
 
+// Where the cluster's users come from.
+enum class UsersFrom : std::uint8_t {
+  kCluster,  // a line takes effect if it was edited, unless the cluster has had that password or those rules already
+  kBackup,   // every line for a password or a user takes effect
+};
+
 // Plans the changes by a three-way merge of the node's configuration now (`lines`), its configuration at the previous
 // start (`previous`, null if unknown), and the cluster's current settings and users.
 [[nodiscard]] ConfigPlan plan_config(const ConfigLines& lines, const ConfigRecord* previous, const store::Store& store,
-                                     const commands::AclUsers& users);
+                                     const commands::AclUsers& users, UsersFrom origin = UsersFrom::kCluster);
 
 }  // namespace redraft::replica

@@ -177,6 +177,8 @@ class StateMachine {
   [[nodiscard]] bool is_read_only(const commands::Command& command) const;
   void change_users(commands::Context& context);
   void note_change_times(const commands::Context& context, std::span<const std::string> names);
+  [[nodiscard]] bool change_record(const commands::Context& context, std::string_view name, std::string_view value);
+  [[nodiscard]] Result<std::int64_t> apply_user_change(Arguments change, std::uint8_t level);
   void set_default_password(std::string_view password);
   void digest(const commands::Context& context, std::uint64_t from);
   [[nodiscard]] std::string digest_of(const AuditRange& range);

@@ -4,8 +4,11 @@
 
 #include "base/check.h"
 #include "server/commands/feature_level.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/change_times.h"
+#include "server/replica/state/former_credentials.h"
 #include "server/replica/state/password_hash.h"
+#include "server/replica/state/revocations.h"
 #include "server/replica/state/shards/catalog.h"
 #include "server/replica/state/state_machine.h"
 #include "server/replica/state/user_changes.h"
@@ -16,6 +19,7 @@ namespace redraft::replica {
 void StateMachine::change_settings(commands::Context& context) {
   if (refuse_outside_home(context, replies_)) return;
   for (std::size_t i = 1; i + 1 < context.arguments.size(); i += 2) {
+    if (change_record(context, context.arguments[i], context.arguments[i + 1])) continue;
     if (context.arguments[i] == store::Store::kSource && !follow(context, context.arguments[i + 1])) return;
     store_->set_setting(context.arguments[i], context.arguments[i + 1]);
     if (context.arguments[i] == "requirepass") set_default_password(context.arguments[i + 1]);
@@ -38,6 +42,45 @@ void StateMachine::change_settings(commands::Context& context) {
   replies_.change_applied(context, "+OK\r\n");
 }
 
+// Returns false for a name that is stored as it is.
+bool StateMachine::change_record(const commands::Context& context, std::string_view name, std::string_view value) {
+  if (name == kRevoke && has(Feature::kRevocations)) {
+    Revocations::add(*store_, value, context.clock_ms);
+    return true;
+  }
+  if (name != kUserEdited || !has(Feature::kFormerCredentials)) return false;
+  FormerCredentials former(*store_);
+  former.forget_rules(value);
+  former.save(*store_);
+  return true;
+}
+
+// Applies a change with AclUsers::change, and records what it replaces. ACL LOAD stands for an edited file.
+Result<std::int64_t> StateMachine::apply_user_change(Arguments change, std::uint8_t level) {
+  if (!has(Feature::kFormerCredentials)) return users_.change(change, *store_, level);
+  const bool loads = change[0] == "load";
+  const store::Store::Users& stored = store_->users();
+  store::Store::Users before;
+  if (loads) {
+    before = stored;
+  } else {
+    for (const std::string_view name : change.subspan(1, change[0] == "setuser" ? 1 : std::dynamic_extent)) {
+      if (const auto user = stored.find(name); user != stored.end()) before.insert(*user);
+    }
+  }
+  const Result<std::int64_t> changed = users_.change(change, *store_, level);
+  if (!changed || before.empty()) return changed;
+  FormerCredentials former(*store_);
+  for (const auto& [name, user] : before) {
+    const auto present = stored.find(name);
+    const std::string_view after = present == stored.end() ? std::string_view() : present->second.rules;
+    former.note_passwords(name, user.rules, after);
+    if (!loads) former.note_rules(name, user.rules, after);
+  }
+  former.save(*store_);
+  return changed;
+}
+
 // The requester "0" is the cluster itself, as with its initial settings and with a copy of the home shard's.
 void StateMachine::note_change_times(const commands::Context& context, std::span<const std::string> names) {
   if (!has(Feature::kChangeTimes) || context.arguments[0] == "0") return;
@@ -50,7 +93,7 @@ void StateMachine::note_change_times(const commands::Context& context, std::span
 void StateMachine::set_default_password(std::string_view password) {
   const std::vector<std::string> words = default_password_change(password, applied_level());
   const std::vector<std::string_view> change(words.begin(), words.end());
-  ensure(users_.change(change, *store_).ok(), "a password's hash is a valid rule");
+  ensure(apply_user_change(change, commands::kNewestLevel).ok(), "a password's hash is a valid rule");
   replies_.user_changed("default");
 }
 
@@ -62,7 +105,7 @@ void StateMachine::change_users(commands::Context& context) {
     for (const auto& [name, user] : users_.all()) replaced.insert(name);
   }
   const Result<std::int64_t> changed =
-      users_.change(change, *store_, level_of_user_change(context.arguments[0], context.level));
+      apply_user_change(change, level_of_user_change(context.arguments[0], context.level));
   if (!changed) {
     context.reply.error(changed.error().message);
   } else if (change[0] == "deluser") {

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/password_hash.h"
 #include "server/replica/state/queued_changes.h"
@@ -24,8 +25,8 @@ void add_change(const CommandHeader& header, std::span<const std::string_view> a
   UserChange change{.settings = settings, .words = {}};
   if (!arguments.empty()) change.level = level_of_user_change(arguments[0], level);
   for (std::size_t i = 1; i < arguments.size(); ++i) {
-    const bool counts =
-        !settings || arguments[i] == "requirepass" || arguments[i] == kChannelsSetting || arguments[i] == "databases";
+    const bool counts = !settings || arguments[i] == "requirepass" || arguments[i] == kChannelsSetting ||
+                        arguments[i] == "databases" || arguments[i] == kRestoredUsers;
     if (counts) change.words.emplace_back(arguments[i]);
     if (!settings) continue;
     if (++i < arguments.size() && counts) change.words.emplace_back(arguments[i]);

@@ -27,10 +27,10 @@ class Stream(Connection):
 
     count = 0
 
-    def __init__(self, node):
+    def __init__(self, node, secret=SECRET):
         Stream.count += 1
         self.link = node.connect()
-        assert prove(self.link, "LINK", f"link{Stream.count}").value.startswith(b"LINK")
+        assert prove(self.link, "LINK", f"link{Stream.count}", secret=secret).value.startswith(b"LINK")
         with socket.create_server(("127.0.0.1", 0)) as listener:
             super().__init__(listener.getsockname()[1], timeout=20)
             self.inner, _ = listener.accept()
@@ -177,7 +177,9 @@ class Relays(unittest.TestCase):
     def test_the_proxy_proves_itself_to_the_leader_and_is_not_logged_in(self):
         connection, reply = self.relay(self.follower, self.leader.port)
         self.assertRegex(reply, b"^RELAY")
-        self.assertRegex(connection.call("GET", "k").value, b"^NOAUTH")
+        for words in (("GET", "k"), ("RESET",), ("AUTH", "default", "any"), ("HELLO", 3, "AUTH", "default", "any"),
+                      ("GET", "k")):
+            self.assertRegex(connection.call(*words).value, b"^NOAUTH")
         self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
         self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
         self.assertEqual(connection.ask("CLIENT", "PROXIED", "VIEW")[0].split()[1], b"1")

@@ -27,6 +27,8 @@ class OtherShards {
   virtual void change_indexes(Session& session, std::span<const std::string_view> command) = 0;
   // Reports the reply of an applied command whose first argument is kAdminRequester.
   virtual void admin_entry_applied(const Caller& origin, std::string_view reply) = 0;
+  // Reports that this group has applied a change of users or settings.
+  virtual void catalog_changed() = 0;
 
   // Relays a message to the subscribers of the other shards, if there are any. `route` is set if the message comes from
   // a log entry, which every member reports.

@@ -33,12 +33,6 @@ constexpr std::uint64_t kPopCountMax = 1 << 18;
 
 constexpr std::string_view kOnlyForProxies = "ERR Only the proxy port of a node may send CLIENT PROXIED";
 
-// Returns true if notes (push messages for the proxy) may be sent on this connection. A proxied Redis replica gets
-// none: they would corrupt its replication stream, and it stays on this node when the leader changes.
-bool accepts_notes(const Session& session) {
-  return session.proxy.link != nullptr && !session.is_proxied_replica();
-}
-
 // Returns true for a connection on which a proxy follows the cluster. No request of a client arrives on it.
 bool is_watcher(const Session& session) {
   return !session.proxy.active && (session.proxy.watches || session.address().peer == kProxySocketAddress);
@@ -52,11 +46,11 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 }  // namespace
 
 ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users,
-                               PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready)
+                               const ClientKills& kills, PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer,
+                               ReadyQueue& ready)
     : group_(services.group),
       now_(services.now),
       sessions_(services.sessions),
-      users_(users),
       pubsub_(pubsub),
       pushes_(pushes),
       events_(events),
@@ -65,6 +59,7 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
       reports_(services.now),
       proofs_(services, shard_network, reports_, view_),
       view_(services, shard_network, proofs_),
+      tickets_(services, proofs_, users, kills, pushes, closer),
       publishers_(services, pushes, events),
       subscribers_(services, pubsub, pushes, events, closer, ready) {}
 
@@ -86,7 +81,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     session.proxy.misrouted = false;
     return reply.ok();
   } else if (const auto login = protocol::parse<protocol::RestoreLogin>(arguments)) {
-    return restore_login(session, *login, reply);
+    return tickets_.restore(session, *login, reply);
   } else if (const auto resends = protocol::parse<protocol::AnnounceResends>(arguments)) {
     std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
     ids.clear();
@@ -145,25 +140,8 @@ void ProxiedClients::attach(Session& session, const protocol::AttachClient& requ
   if (const auto signature = std::move(session.proxy.proof)) attached.credential = *signature;
   if (session.on_standalone_link()) attached.credential = std::to_string(proofs_.ticket_for(session, subject()));
   reply.simple(protocol::to_line(attached));
-  if (link.client_id != request.client_id) logged_in(session);
+  if (link.client_id != request.client_id) tickets_.issue(session);
   if (transferring_) note(session, protocol::note::Transfer{});
-}
-
-void ProxiedClients::logged_in(Session& session) {
-  if (!session.authenticated || !accepts_notes(session)) return;
-  const std::string ticket = proofs_.login_ticket(session, session.user);
-  if (!ticket.empty()) note(session, protocol::note::Login{session.user, ticket});
-}
-
-// As in Redis, a client stays logged in when its password is removed or its user is turned off.
-void ProxiedClients::restore_login(Session& session, const protocol::RestoreLogin& request, resp::Writer& reply) {
-  const std::string ticket = proofs_.login_ticket(session, request.user);
-  if (ticket.empty() || !is_same_signature(request.ticket, ticket) || users_.present().find(request.user) == nullptr) {
-    return reply.error("ERR The login cannot be restored");
-  }
-  users_.log_in(session, request.user);
-  if (request.repeats_auth) session.proxy.link->repeated_auth = session.command_number + 1;
-  reply.ok();
 }
 
 // Handles a handshake without numbers, which asks for no notes.
@@ -268,7 +246,7 @@ bool ProxiedClients::watched_keys_changed(const Session& session, std::uint64_t 
 
 template <class Note>
 void ProxiedClients::note(Session& session, const Note& note) {
-  if (accepts_notes(session)) pushes_.send(session, protocol::encode_note(note));
+  if (session.accepts_notes()) pushes_.send(session, protocol::encode_note(note));
 }
 
 void ProxiedClients::describe_watches(Session& session, std::string_view description) {
@@ -325,6 +303,7 @@ void ProxiedClients::tracking_redirected(Session& receiver) {
 // ---- The old leader
 
 void ProxiedClients::turn() {
+  tickets_.turn();
   if (!held_.empty() && (now_.monotonic_us >= next_step_us() || !group_.leading())) release();
   const bool transferring = group_.raft_leads() && group_.raft()->transfer_target().value != 0;
   if (!std::exchange(transferring_, transferring) && transferring) {
@@ -341,7 +320,7 @@ void ProxiedClients::turn() {
 bool ProxiedClients::awaits_moves() const {
   const bool successor_known = must_name_successor_ ? group_.leader_known() : now_.monotonic_us < moves_until_us_;
   return successor_known && std::ranges::any_of(sessions_.linked(), [](const auto& one) {
-           return accepts_notes(*one.second) && !one.second->closing && one.second->last_command != "shutdown";
+           return one.second->accepts_notes() && !one.second->closing && one.second->last_command != "shutdown";
          });
 }
 

@@ -11,6 +11,7 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/events.h"
 #include "server/replica/clients/proxy/cluster_view.h"
+#include "server/replica/clients/proxy/login_tickets.h"
 #include "server/replica/clients/proxy/proxied_publishers.h"
 #include "server/replica/clients/proxy/proxied_subscribers.h"
 #include "server/replica/clients/proxy/proxy_proofs.h"
@@ -30,10 +31,12 @@ class ProxiedClients {
  public:
   using Arguments = std::span<const std::string_view>;
 
-  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users, PubSub& pubsub,
-                 Pushes& pushes, Events& events, Closer& closer, ReadyQueue& ready);
+  ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users,
+                 const ClientKills& kills, PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer,
+                 ReadyQueue& ready);
 
   [[nodiscard]] ProxyProofs& proofs() { return proofs_; }
+  [[nodiscard]] LoginTickets& tickets() { return tickets_; }
   [[nodiscard]] ProxiedPublishers& publishers() { return publishers_; }
   [[nodiscard]] ProxiedSubscribers& subscribers() { return subscribers_; }
   [[nodiscard]] const ProxyReports& reports() const { return reports_; }
@@ -58,7 +61,6 @@ class ProxiedClients {
   // These functions report an event to the session's proxy in a note (a push message), if the proxy accepts notes.
   // `pop_blocked` also records the client's rank among the blocked clients, which `pop_interrupted` reports later,
   // together with the `count` of the proxied clients that were blocked.
-  void logged_in(Session& session);
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
   void key_watched(Session& session);  // for a proxy of release 0.4.0, and for a next leader of that release
@@ -81,7 +83,6 @@ class ProxiedClients {
 
  private:
   void attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply);
-  void restore_login(Session& session, const protocol::RestoreLogin& request, resp::Writer& reply);
   void accept_basic_handshake(Session& session, resp::Writer& reply) const;
   static void introduce(Session& session, const std::optional<protocol::SetAddress>& address, resp::Writer& reply);
   void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
@@ -99,7 +100,6 @@ class ProxiedClients {
   Group& group_;
   const Time& now_;
   Sessions& sessions_;
-  Users& users_;
   const PubSub& pubsub_;
   Pushes& pushes_;
   Events& events_;
@@ -108,6 +108,7 @@ class ProxiedClients {
   ProxyReports reports_;
   ProxyProofs proofs_;
   ClusterView view_;
+  LoginTickets tickets_;
   ProxiedPublishers publishers_;
   ProxiedSubscribers subscribers_;
   std::uint64_t next_client_id_ = 0;

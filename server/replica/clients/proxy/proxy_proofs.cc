@@ -11,7 +11,6 @@
 #include "base/hex.h"
 #include "base/planted.h"
 #include "server/replica/clients/proxy/cluster_view.h"
-#include "server/replica/state/shards/catalog.h"
 
 namespace redraft::replica {
 namespace {
@@ -80,7 +79,8 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
   const bool is_allowed =
       is_from_standalone_proxy(identities) ? asks_for_link || asks_to_watch : !asks_to_watch && relay == nullptr;
   std::string_view error;
-  if (!is_allowed || (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
+  if (!is_allowed || (session.proxy.is_relayed && !is_from_standalone_proxy(identities)) ||
+      (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
     error = kNotAProxyError;
   } else if (has_proof) {
     error = check_proof(session, *handshake->proof);
@@ -115,7 +115,8 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     session.proxy.watches = true;
     session.name = "redraft-proxy";
     const std::string_view nonce = handshake->proof.value_or(protocol::Proof{}).claim;
-    reports_.connected(session, nonce.substr(0, nonce.find_first_of("- ")), proven_secret_id_);
+    reports_.connected(session, nonce.substr(0, nonce.find_first_of("- ")),
+                       secret_id(session.proxy.proven->values.front()));
     confirm_opened(session, protocol::WatchCluster::kName);
     return true;
   }
@@ -133,6 +134,11 @@ void ProxyProofs::confirm_opened(Session& session, std::string_view purpose) {
 // Any node accepts a link. Only the handshakes of its streams need the leader.
 void ProxyProofs::accept_link(Session& session, std::string_view purpose, LinkRequest request) {
   confirm_opened(session, purpose);
+  if (session.proxy.proven != nullptr) {
+    request.is_proven = [&settings = settings_, proven = *session.proxy.proven] {
+      return proven.are_accepted(settings);
+    };
+  }
   session.proxy.link_request = std::make_unique<LinkRequest>(std::move(request));
   session.hold(Hold::kBecomingLink);
   session.notify_host_after_input = true;
@@ -149,8 +155,9 @@ RelayRequest ProxyProofs::plan_relay(const Session& session, std::string_view ad
 // The proxy must gain nothing from the relaying node's address or certificate.
 void ProxyProofs::accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local) {
   session.authenticated = false;
+  session.proxy.is_relayed = true;
   if (!is_local) session.mark_remote();
-  if (!cluster_secrets().signer_of(relayed_text(relayed.proxy), relayed.signature)) {
+  if (cluster_secrets().signers_of(relayed_text(relayed.proxy), relayed.signature).empty()) {
     return output_.answer(session, [](resp::Writer& reply) { reply.error(kNotAProxyError); });
   }
   // A loopback address of the relaying node's machine would mislead on another machine.
@@ -164,19 +171,20 @@ void ProxyProofs::accept_relayed(Session& session, const protocol::Relayed& rela
 std::string_view ProxyProofs::check_proof(Session& session, const protocol::Proof& proof) {
   if (session.proxy.proof == nullptr) return kNotAProxyError;
   const bool is_standalone = is_from_standalone_proxy(identities_in(proof));
-  const Secrets secrets = is_standalone ? Secrets::of(settings_, "proxy-secret") : cluster_secrets();
+  const std::string_view directive = is_standalone ? "proxy-secret" : "cluster-secret";
+  const Secrets secrets = Secrets::of(settings_, directive);
   // Anyone can sign with an empty secret. Without a cluster-secret, all other nodes are on this machine.
   if (secrets.main.empty() && (!settings_.values().cluster_secret.empty() || !session.address().loopback))
     return text_of(protocol::Refusal::kWrongSecret);
   const auto text_of_signer = [&](std::string_view signer) {
     return protocol::text_to_sign(signer, *session.proxy.proof, proof.claim);
   };
-  const std::optional<std::string_view> secret = secrets.signer_of(text_of_signer("proxy"), proof.signature);
-  if (!secret) return text_of(protocol::Refusal::kWrongSecret);
-  const std::string_view error = check_identities(identities_in(proof));
-  if (error.empty()) *session.proxy.proof = proxy_signature(*secret, text_of_signer("node"));
-  proven_secret_id_ = secret_id(*secret);
-  return error;
+  ProvenSecrets proven{directive, secrets.signers_of(text_of_signer("proxy"), proof.signature)};
+  if (proven.values.empty()) return text_of(protocol::Refusal::kWrongSecret);
+  if (const std::string_view error = check_identities(identities_in(proof)); !error.empty()) return error;
+  *session.proxy.proof = proxy_signature(proven.values.front(), text_of_signer("node"));
+  session.proxy.proven = std::make_unique<ProvenSecrets>(std::move(proven));
+  return {};
 }
 
 std::string_view ProxyProofs::check_identities(std::string_view identities) const {
@@ -221,13 +229,6 @@ std::string ProxyProofs::subject_of(const store::SessionTable::Key& key) const {
   std::string group(protocol::Identity::group_in(shard_network_.identity_of(store::kNoShard).text));
   if (planted::is(planted::Bug::kResentAfterRestore)) group.clear();
   return fmt::format("session {} {} {}", group, key.term, key.connection);
-}
-
-std::string ProxyProofs::login_ticket(const Session& session, std::string_view user) const {
-  const std::string& key = group_.ticket_key().get();
-  if (key.empty()) return {};
-  const std::uint32_t user_id = home_user_id(*group_.state().store(), user);
-  return proxy_signature(key, fmt::format("login {} {} {}", session.client_id(), user_id, user));
 }
 
 bool ProxyProofs::any_shard_lacks(Feature feature) const {

@@ -36,9 +36,6 @@ class ProxyProofs {
   [[nodiscard]] std::uint64_t ticket_for(const Session& session, std::string_view subject) const;
   [[nodiscard]] bool is_valid_ticket(const Session& session, std::string_view subject, std::uint64_t ticket) const;
   [[nodiscard]] std::string subject_of(const store::SessionTable::Key& key) const;
-  // Returns the ticket with which this client of any proxy stays logged in at another leader, whatever becomes of the
-  // user's passwords. It is empty while the cluster has no ticket key.
-  [[nodiscard]] std::string login_ticket(const Session& session, std::string_view user) const;
 
   // These serve CLIENT PROXIED VIEW and MISMATCH.
   [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
@@ -63,7 +60,6 @@ class ProxyProofs {
   const ShardNetwork& shard_network_;
   ProxyReports& reports_;
   const ClusterView& view_;
-  std::string proven_secret_id_;  // of the last proof that `check_proof` has accepted
 };
 
 }  // namespace redraft::replica

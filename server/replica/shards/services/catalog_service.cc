@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/replica/settings/settings_table.h"
+#include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/password_hash.h"
 
 namespace redraft::replica {
@@ -199,6 +200,8 @@ void CatalogService::turn() {
   refresh();
   if (calls_.now_us() < check_at_us_) return;
   check_at_us_ = calls_.now_us() + kCatalogCheckInterval_us;
+  // The users of a backup must not replace those that another shard has already taken from its configuration.
+  if (calls_.group().state().store()->setting(kRestoredUsers) == "yes") return;
   for (const ShardId shard : calls_.network().shards()) {
     if (shard == calls_.shard().self) continue;
     const Copy& copy = copies_[shard];

@@ -23,7 +23,10 @@ constexpr std::string_view kCatalogRecord = "catalog";
 constexpr std::string_view kOwnRequester = "0";
 
 std::vector<std::string> shared_record_names() {
-  std::vector<std::string> names{std::string(kReplacedGroups), std::string(kTicketKey), std::string(kChangeTimes)};
+  std::vector<std::string> names;
+  for (const auto name : {kReplacedGroups, kTicketKey, kChangeTimes, kRevocations, kFormerPasswords, kFormerUsers}) {
+    names.emplace_back(name);
+  }
   for (const Directive& directive : all_directives()) names.push_back(shared_setting_name(directive));
   return names;
 }
