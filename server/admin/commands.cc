@@ -23,7 +23,7 @@ constexpr Parameter kVoters{"--voters", "N", "Accept groups of N voters, althoug
 constexpr Parameter kRestoredUser{"--restored-user", "NAME", "The ACL user for --restored-pass."};
 constexpr Parameter kRestoredPassword{
     "--restored-pass", "PASSWORD",
-    "The password in the restored data, if the waiting nodes have another. The default is REDRAFT_RESTORED_AUTH."};
+    "The password in the restored data, if the nodes keep it. The default is REDRAFT_RESTORED_AUTH."};
 
 }  // namespace
 

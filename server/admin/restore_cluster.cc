@@ -1,8 +1,11 @@
 #include "server/admin/restore_cluster.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
+#include <set>
+#include <sstream>
 
 #include "base/check.h"
 #include "base/format_utc.h"
@@ -12,6 +15,7 @@
 #include "server/net/clock.h"
 #include "server/net/disk_threads.h"
 #include "server/tools/restore/lazy_source.h"
+#include "server/tools/restore/new_group.h"
 
 // All groups receive and verify their data before the first one installs it. An interrupted run has therefore either
 // changed nothing, or can be completed without reading the source again, which could give another instant.
@@ -29,6 +33,7 @@ constexpr std::string_view kHowToStartOver =
 struct PreparedShard {
   std::string directory;
   RestoreRecord record;
+  std::vector<std::string> users;
 };
 
 Result<NamedNodes::Sizes> sizes_in_source(tools::LazySource& source, Console& console) {
@@ -51,8 +56,11 @@ Result<std::vector<PreparedShard>> prepare_shards(tools::LazySource& source, con
   record.groups = groups.size();
   std::vector<PreparedShard> prepared;
   for (const tools::RestorePlan::Shard& shard : plan->shards) {
-    const tools::RestoreDestination to{fmt::format("{}/shard-{}", scratch, shard.number),
-                                       raft::NodeId{groups[prepared.size()].founder().id()}};
+    const tools::WaitingNode& founder = groups[prepared.size()].founder();
+    // A node of release 0.6.0 would apply its configuration only when it is upgraded.
+    const tools::RestoreDestination to{.directory = fmt::format("{}/shard-{}", scratch, shard.number),
+                                       .node = raft::NodeId{founder.id()},
+                                       .keeps_users = founder.status().find("configured_users") == nullptr};
     const Result<tools::RestoreSummary> summary = (*data)->restore(shard.number, to);
     if (!summary) return source_error(summary.error(), console);
     for (const std::string& warning : summary->point.warnings) {
@@ -62,7 +70,7 @@ Result<std::vector<PreparedShard>> prepare_shards(tools::LazySource& source, con
     record.shard = shard.number;
     record.index = summary->point.index.value;
     record.time_ms = summary->point.clock_ms;
-    prepared.push_back({to.directory, record});
+    prepared.push_back({to.directory, record, summary->users});
   }
   return prepared;
 }
@@ -86,9 +94,23 @@ std::uint64_t print_restore_plan(const std::vector<NodeGroup>& groups, const std
   console.print(tools::format_table(table));
   console.print(
       fmt::format("\nThe cluster gets the state of {}. All later writes of the old cluster are lost, and so are its "
-                  "later changes of users, passwords and cluster settings.\n",
+                  "later changes of cluster settings and of the users that the nodes' configuration does not define.\n",
                   format_utc(time_ms)));
   return time_ms;
+}
+
+// Prints which users the nodes define, and which others come back.
+void print_restored_users(const NodeGroup& home, std::vector<std::string> others, Console& console) {
+  std::istringstream words(std::string(home.founder().status().text("configured_users")));
+  const std::set<std::string> configured(std::istream_iterator<std::string>(words), {});
+  std::erase_if(others, [&configured](const std::string& name) { return configured.contains(name); });
+  if (!configured.empty()) {
+    console.print(fmt::format("The nodes' configuration decides about these users: {}.", fmt::join(configured, ", ")));
+  }
+  if (!others.empty()) console.print(tools::restored_users_text(others));
+  Json& json = console.json().name("restored_users").begin_array();
+  for (const std::string& name : others) json.text(name);
+  json.end_array();
 }
 
 // Reads the source, asks the operator, and sends each group its data.
@@ -100,6 +122,7 @@ Status begin_restore(tools::LazySource& source, std::vector<NodeGroup>& groups, 
   for (const PreparedShard& shard : *prepared) records.push_back(shard.record);
   console.print("\nPlan: restore a new cluster on these empty nodes.\n");
   const std::uint64_t time_ms = print_restore_plan(groups, records, console);
+  print_restored_users(groups.front(), prepared->front().users, console);
   Status done = console.confirm(fmt::format("This restores the state of {} on {}.", format_utc(time_ms),
                                             http::count_text(static_cast<double>(groups.size()), "group", "groups")));
   for (std::size_t i = 0; done && i < groups.size(); ++i) {

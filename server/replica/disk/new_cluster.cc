@@ -118,6 +118,10 @@ Status NewCluster::add(snapshot::SnapshotReader& snapshot) {
     if (Status added = (*writer)->add_chunk((*chunk)->kind, (*chunk)->bytes); !added) return added;
   }
   if (const auto finished = (*writer)->finish(); !finished) return finished.error();
+  const auto written_files = snapshot::list_snapshots(files_, *directory);
+  if (!written_files) return written_files.error();
+  ensure(written_files->size() == 1, "a new cluster begins with one snapshot");
+  snapshot_path_ = written_files->front().path;
   last_index_ = raft::LogIndex{metadata.index};
   last_term_ = raft::Term{metadata.term};
   snapshot_level_ = static_cast<std::uint8_t>(metadata.feature_level);
@@ -133,6 +137,7 @@ Status NewCluster::add(const raft::Entry& entry) {
   last_index_ = entry.index;
   last_term_ = entry.term;
   entries_.push_back(entry);
+  std::ranges::move(replica::user_changes(entry), std::back_inserter(user_changes_));
   if (entry.type == raft::EntryType::kCommand) last_command_ = entry.payload;
   if (entry.type == raft::EntryType::kConfiguration) {
     const std::string alone = raft::encode_configuration(replacement_for(entry.payload.view()));

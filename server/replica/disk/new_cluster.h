@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "raft/configuration.h"
 #include "raft/types.h"
+#include "server/replica/state/user_changes.h"
 #include "snapshot/snapshot_reader.h"
 #include "wal/data_directory.h"
 #include "wal/log.h"
@@ -48,6 +49,9 @@ class NewCluster {
   [[nodiscard]] const auto& id() const { return identity_.cluster_id; }
   // Returns the id of the group whose state was added, in hex. It is empty if that group had no other members.
   [[nodiscard]] const std::string& former_group() const { return former_group_; }
+  // Returns the changes of users in the entries, and the path of the snapshot, which is empty if there is none.
+  [[nodiscard]] const std::vector<UserChange>& user_changes() const { return user_changes_; }
+  [[nodiscard]] const std::string& snapshot_path() const { return snapshot_path_; }
 
  private:
   void remove_all();
@@ -66,6 +70,8 @@ class NewCluster {
   raft::Term last_term_;
   std::uint8_t snapshot_level_ = 0;
   std::string former_group_;
+  std::vector<UserChange> user_changes_;
+  std::string snapshot_path_;
   SharedBytes last_command_;  // the payload of the newest entry with commands
   bool finished_ = false;
 };

@@ -139,6 +139,9 @@ std::string BootstrapCommands::status() const {
   add("peer_with_cluster", node_.peers().bootstrap().peer_with_cluster());
   add("free_bytes", std::to_string(node_.host().process().disk_free_bytes));
   add("address", to_text(node_.peers().own_address()));
+  std::string users = values.require_pass.empty() ? "" : "default";
+  for (const std::string& line : values.users) users += ' ' + line.substr(0, line.find(' '));
+  add("configured_users", users);
   for (const InitialMember& member : values.initial_cluster) {
     add(fmt::format("member{}", member.node), to_text(MemberAddress{member.host, member.port, member.peer_port}));
   }

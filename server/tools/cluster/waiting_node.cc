@@ -84,11 +84,12 @@ Result<client::Client> WaitingNode::connect() {
     status_ = http::Info(reply->text);
     return client;
   }
-  return Error{ErrorCode::kDenied,
-               fmt::format("Cannot log in at {} ({}). Check --user and --pass. A node that runs on restored data has "
-                           "the users and passwords of the backup: to continue that restore, add --restored-pass, and "
-                           "--restored-user if necessary",
-                           endpoint_.address.text(), refused ? refused->message : "no login")};
+  return Error{
+      ErrorCode::kDenied,
+      fmt::format("Cannot log in at {} ({}). Check --user and --pass. A node that runs on restored data may have "
+                  "the users and passwords of the backup: to continue that restore, add --restored-pass, and "
+                  "--restored-user if necessary",
+                  endpoint_.address.text(), refused ? refused->message : "no login")};
 }
 
 Status WaitingNode::refresh() {

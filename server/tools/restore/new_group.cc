@@ -1,6 +1,6 @@
 #include "server/tools/restore/new_group.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <string_view>
@@ -8,12 +8,14 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/format_utc.h"
+#include "base/plain_text.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/settings/shared_setting.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/shards/map_changes.h"
 #include "server/replica/state/shards/replaced_groups.h"
 #include "server/tools/restore/lineage.h"
+#include "server/tools/restore/snapshot_head.h"
 
 namespace redraft::tools {
 namespace {
@@ -92,7 +94,7 @@ Status add_marks(replica::NewCluster& group, const replica::CopyMarks& marks, st
 
 // Removes most of the old cluster's node settings, and names the group that the new one replaces. What release 0.4.0
 // has stored comes back whole, with its node settings.
-Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
+Status add_own_settings(replica::NewCluster& group, const RestoreDestination& to, std::uint64_t clock_ms) {
   std::vector<std::string> words{"0"};
   if (!group.former_group().empty()) {
     words.insert(words.end(), {std::string(replica::kGroupsToReplace), group.former_group() + " "});
@@ -104,6 +106,10 @@ Status add_own_settings(replica::NewCluster& group, std::uint64_t clock_ms) {
   }
   if (has(Feature::kRestoreDropsSettings, level))
     words.insert(words.end(), {std::string(replica::kRestoredSettings), "yes"});
+  // A shard that returns to its running cluster gets the users and the ticket key of that cluster.
+  if (!to.marks && !to.keeps_users) words.insert(words.end(), {std::string(replica::kRestoredUsers), "yes"});
+  // The restored data lack the later CLIENT KILLs, so no ticket of the old cluster may count.
+  if (!to.marks && has(Feature::kTicketKey, level)) words.insert(words.end(), {std::string(replica::kTicketKey), ""});
   if (words.size() == 1 || level == 0) return Done{};
   return EpilogueWriter(group, {.feature_level = level, .clock_ms = clock_ms})
       .add(commands::CommandId::kSetSetting, std::vector<std::string_view>(words.begin(), words.end()));
@@ -114,6 +120,21 @@ Status open_default_user(replica::NewCluster& group, std::uint64_t clock_ms) {
   return EpilogueWriter(group, {.feature_level = group.feature_level(), .clock_ms = clock_ms})
       .add(commands::CommandId::kChangeUsers,
            std::vector<std::string_view>{"0", "setuser", "default", "reset", "on", "nopass", "~*", "+@all"});
+}
+
+Result<std::vector<std::string>> enabled_users(FileSystem& files, const replica::NewCluster& group) {
+  Result<std::unique_ptr<store::Store>> head = std::make_unique<store::Store>(store::Options{.databases = 1});
+  if (!group.snapshot_path().empty()) {
+    const auto reader = snapshot::SnapshotReader::open(files, group.snapshot_path());
+    head = reader ? read_snapshot_head(**reader) : reader.error();
+  }
+  if (!head) return head.error();
+  const commands::AclUsers users = replica::users_after(**head, group.user_changes());
+  std::vector<std::string> names;
+  for (const auto& [name, user] : users.all()) {
+    if (user.enabled && !(name == "default" && user.no_password)) names.push_back(name);
+  }
+  return names;
 }
 
 }  // namespace
@@ -128,9 +149,11 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
   // Decisions to skip a crashing command may follow that entry.
   ensure(point->index <= (*group)->last_index(), "the new log has the entry that the restore reports");
   ensure(epilogue == nullptr || !to.marks, "a group joins a new cluster or is reattached to its old one, never both");
+  const Result<std::vector<std::string>> users = enabled_users(files, **group);
+  if (!users) return users.error();
   Status added = epilogue != nullptr ? add_epilogue(**group, *epilogue, point->clock_ms) : Done{};
   if (added && to.marks) added = add_marks(**group, *to.marks, point->clock_ms);
-  if (added) added = add_own_settings(**group, point->clock_ms);
+  if (added) added = add_own_settings(**group, to, point->clock_ms);
   if (added && to.needs_no_login) added = open_default_user(**group, point->clock_ms);
   const Result<std::string> id = added ? (*group)->finish() : added.error();
   if (!id) return id.error();
@@ -139,7 +162,15 @@ Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination&
       *id, *point,
       fmt::format("Restored {} as the only node of the new cluster {}, at Raft index {}, {}{}", to.directory, *id,
                   point->index.value, format_utc(point->clock_ms),
-                  point->certain ? "" : "\nWarning: the last restored entries may never have been committed")};
+                  point->certain ? "" : "\nWarning: the last restored entries may never have been committed"),
+      *users};
+}
+
+std::string restored_users_text(std::span<const std::string> users) {
+  return fmt::format(
+      "These users come back with the passwords and rights that they had then: {}. Delete or change those whose access "
+      "was taken away since.",
+      plain_text(fmt::format("{}", fmt::join(users, ", "))));
 }
 
 Error lone_shard_error(const std::string& source, store::ShardId shard) {

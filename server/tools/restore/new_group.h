@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,9 @@ struct GroupSource {
 // copy of one shard.
 [[nodiscard]] Result<RestoreSummary> create_group(FileSystem& files, const RestoreDestination& to,
                                                   const GroupSource& source, const ShardEpilogue* epilogue = nullptr);
+
+// Returns the sentences with which a plan lists these users.
+[[nodiscard]] std::string restored_users_text(std::span<const std::string> users);
 
 // Returns the error for a plan from a source that has only this one of several shards.
 [[nodiscard]] Error lone_shard_error(const std::string& source, store::ShardId shard);

@@ -189,6 +189,11 @@ Result<OfflineRestore> restore(FileSystem& files, const RestoreOptions& options)
   // Change the owner even after a failed restore, which leaves the lock file and the folders behind.
   const Status owned = owner.chown_new_files();
   if (!result || !owned) return result ? owned.error() : result.error();
+  if (const std::vector<std::string>& users = result->groups.front().summary.users; !users.empty()) {
+    result->lines.push_back(
+        "The requirepass and the users in the configuration of the restored node take effect at its start.");
+    result->lines.push_back(restored_users_text(users));
+  }
   for (const OfflineRestore::Group& group : result->groups) {
     for (const std::string& warning : group.summary.point.warnings) {
       result->warnings.push_back("the restore skipped a corrupt file: " + warning);

@@ -44,7 +44,8 @@ struct RestorePlan {
 struct RestoreSummary {
   std::string cluster_id;  // of the new Raft group
   replica::RestoredPoint point;
-  std::string text;  // the result in a sentence
+  std::string text;                     // the result in a sentence
+  std::vector<std::string> users = {};  // the enabled ones, but not a default user without a password
 };
 
 // The data directory to create, for the only node of a new group.
@@ -54,6 +55,7 @@ struct RestoreDestination {
   // For the copy of a shard that is to reattach itself. The marks are durable before a node can start on the directory.
   std::optional<replica::CopyMarks> marks = {};
   bool needs_no_login = false;  // for a temporary copy that only the tool can reach
+  bool keeps_users = false;     // the node's configuration is not to overrule the restored users
 };
 
 // One shard as `restore_alone` restores it.

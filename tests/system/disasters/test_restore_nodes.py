@@ -86,18 +86,31 @@ class OneGroup(unittest.TestCase):
             restore = ("restore", backup, "--nodes", f"127.0.0.1:{tls_ports[1]},127.0.0.1:{tls_ports[0]}", "--tls",
                        "--cacert", authority.certificate(), "--yes")
             self.assertIn("Cannot log in", admin.ask(*restore, status=1)["error"])
-            self.assertIn("--restored-pass", admin.ask(*restore, status=1, environment=environment)["error"])
-            admin.ask(*restore, "--restored-pass", "restored", environment=environment)
-            status = admin.ask("-a", "restored", "status", at=nodes[2])
+            admin.ask(*restore, environment=environment)
+            self.assertIn("WRONGPASS", call(nodes[2], "AUTH", "restored"))
+            status = admin.ask("status", at=nodes[2], environment=environment)
             self.assertEqual([node["voter"] for node in status["nodes"]], [True] * 3)
             nodes[0].kill()
 
             def read():
                 with nodes[1].connect() as connection:
-                    connection.ask("AUTH", "restored")
+                    connection.ask("AUTH", "configured")
                     connection.ask("READONLY")
                     return connection.ask("GET", "large")
             self.assertEqual(wait_for(read, "read without the restored node"), large)
+
+    def test_nodes_without_a_password_get_that_of_the_backup(self):
+        with Waiting() as cluster:
+            nodes = cluster.group(3)
+            admin.ask("bootstrap", at=nodes[0])
+            ask(cluster.leader(nodes), "CONFIG", "SET", "requirepass", "restored")
+            admin.ask("-a", "restored", "backup", backup := cluster.directory / "backup", at=nodes[0])
+            lose_disks(nodes)
+            wait_until_waiting(nodes)
+            restore = ("restore", backup, "--nodes", addresses(nodes[0]), "--yes")
+            self.assertIn("--restored-pass", admin.ask(*restore, status=1)["error"])
+            admin.ask(*restore, "--restored-pass", "restored")
+            self.assertEqual([call(node, "AUTH", "restored") for node in nodes], [b"OK"] * 3)
 
     def test_refusals_and_sources(self):
         with Waiting() as cluster:
