@@ -7,6 +7,7 @@
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/shard_commands.h"
 #include "server/replica/metrics/latency_monitor.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/settings/settings_file.h"
 #include "server/replica/settings/settings_table.h"
 #include "server/replica/settings/shared_setting.h"
@@ -37,6 +38,13 @@ std::string shown_value(LocalContext& context, std::string_view name, const std:
       .value_or(directive.search_record.empty() ? own : std::string(directive.text));
 }
 
+// Returns a value without its secret. As in Redis, a client that names one of Redis's passwords in full gets it.
+std::string public_value(const Directive& directive, std::string value, bool is_named_in_full) {
+  if (!directive.is(Directive::kSensitive) || directive.name == "masteruser" || value.empty()) return value;
+  if (is_named_in_full && !is_redraft_secret(directive.name)) return value;
+  return hidden_form(directive.name, value);
+}
+
 // A tool may send back all that CONFIG GET returned. A directive that needs a restart is accepted if it stays the same.
 bool keeps_value(LocalContext& context, const Directive& directive, std::string_view text) {
   if (directive.is(Directive::kCluster)) return false;
@@ -56,6 +64,8 @@ std::string_view directive_to_blame(std::span<const std::string_view> changed, c
 
 // Returns why the cluster cannot use this canonical value now, or an empty string if it can.
 std::string_view why_unusable(LocalContext& context, std::string_view name, std::string_view value) {
+  if (name == "requirepass" && !why_not_secret(value).empty()) return why_not_secret(value);
+  if (find_directive(name)->is(Directive::kSensitive) && is_hidden_form(value)) return why_not_secret(value);
   if (name == "import-mode" && value == "yes" && !has(Feature::kImportMode, context.actions.view().applied_level)) {
     return "it needs feature level 3";
   }
@@ -79,7 +89,7 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
     return "the secret can be replaced at run time, but adding or removing it needs a restart";
   }
   // Changing only the leader's value could lock the other nodes or the proxies out.
-  if (context.session.proxy.active && (name.starts_with("cluster-secret") || name.starts_with("proxy-secret"))) {
+  if (context.session.proxy.active && is_redraft_secret(name)) {
     return "each node has its own value. Set it at the main port of each node";
   }
   if (name == "cluster-follower-slots" && value == "yes" && has_several_shards(context.actions)) {
@@ -117,6 +127,31 @@ std::vector<std::string_view> with_configured_values(LocalContext& context) {
   return arguments;
 }
 
+// Returns the arguments of CONFIG SET without the secrets that a tool sends back as CONFIG GET has shown them.
+std::vector<std::string_view> without_hidden_values(LocalContext& context) {
+  std::vector<std::string_view> kept(context.arguments.begin(), context.arguments.begin() + 2);
+  for (std::size_t i = 2; i < context.arguments.size(); i += 2) {
+    const auto pair = context.arguments.subspan(i, std::min<std::size_t>(2, context.arguments.size() - i));
+    const Directive* const directive = is_hidden_form(pair.back()) ? find_directive(pair.front()) : nullptr;
+    const auto shown = [&] {
+      const std::string value =
+          shown_value(context, directive->name, *context.actions.settings().find(directive->name));
+      return public_value(*directive, value, false);
+    };
+    if (directive == nullptr || pair.back() != shown()) kept.insert(kept.end(), pair.begin(), pair.end());
+  }
+  return kept;
+}
+
+// Returns a line of a file as CONFIG REWRITE treats it. `NAME-file PATH` counts as NAME with the content of that file.
+std::optional<std::vector<std::string>> words_to_rewrite(LocalContext& context, const std::string& line) {
+  std::optional<std::vector<std::string>> words = split_quoted(directive_text(line));
+  const std::string_view secret = words && words->size() == 2 ? secret_in_file(words->front()) : "";
+  if (secret.empty()) return words;
+  const Result<std::string> text = saved_text(context.actions.read_config_file(words->back()).value_or(""));
+  return std::vector{std::string(secret), text ? std::string(secret_of_text(*text)) : ""};
+}
+
 }  // namespace
 
 void config_get(LocalContext& context) {
@@ -129,13 +164,18 @@ void config_get(LocalContext& context) {
   context.reply.map(found.size());
   for (const auto& [name, text] : found) {
     context.reply.bulk(name);
-    context.reply.bulk(shown_value(context, name, text));
+    const bool is_named_in_full = std::ranges::count(context.arguments.subspan(2), name) != 0;
+    context.reply.bulk(public_value(*find_directive(name), shown_value(context, name, text), is_named_in_full));
   }
 }
 
 // All or nothing, as Redis 7: names first, then every value is checked, then all are set. Cluster settings follow by
 // one entry of the log, checked before it is proposed.
-void config_set(LocalContext& context) {
+void config_set(LocalContext& given) {
+  const std::vector<std::string_view> changes = without_hidden_values(given);
+  if (changes.size() == 2 && given.change != nullptr) return;
+  LocalContext context = given;
+  context.arguments = changes;
   Settings& settings = context.actions.settings();
   const std::vector<std::string_view> arguments = with_configured_values(context);
   if (arguments.size() % 2 != 0) return context.reply.error(kSyntaxError);
@@ -295,7 +335,7 @@ void config_rewrite(LocalContext& context) {
     const std::string line = old_text.substr(begin, end - begin);
     begin = end + 1;
     marked = marked || line == kMarker;
-    const std::optional<std::vector<std::string>> words = split_quoted(directive_text(line));
+    const std::optional<std::vector<std::string>> words = words_to_rewrite(context, line);
     const Directive* directive = words && !words->empty() ? find_directive(words->front()) : nullptr;
     if (directive == nullptr) {
       text += line + "\n";
@@ -311,7 +351,8 @@ void config_rewrite(LocalContext& context) {
     } else if (written.insert(directive).second) {
       const std::string& value = *settings.find(directive->name);
       const Result<std::string> before = canonical_text(*directive, std::span(*words).subspan(1), directive->text);
-      text += file_line(*directive, value) + "\n";
+      const bool stays = is_redraft_secret(directive->name) && before && *before == value;
+      text += (stays ? line : file_line(*directive, value)) + "\n";
       replaced.push_back({directive, before ? *before : value, value});
     }
   }

@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "server/commands/glob.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/settings/settings_table.h"
 
 namespace redraft::replica {
@@ -200,6 +201,11 @@ Status Settings::check_ratios() const {
 }
 
 Status Settings::check_secrets() const {
+  for (const std::string name :
+       {"requirepass", "cluster-secret", "cluster-secret-also", "proxy-secret", "proxy-secret-also"}) {
+    const std::string_view why = why_not_secret(*find(name));
+    if (!why.empty()) return invalid_input(fmt::format("Invalid {}: {}", name, why));
+  }
   for (const std::string name : {"cluster-secret", "proxy-secret"}) {
     if (find(name)->empty() && !find(name + "-also")->empty()) return invalid_input(name + "-also needs a " + name);
   }

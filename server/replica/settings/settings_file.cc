@@ -16,6 +16,7 @@
 #include "base/hex.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/settings/config_files.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/settings/settings_table.h"
 #include "server/replica/version.h"
 
@@ -197,6 +198,26 @@ Result<std::string> read_text_file(const std::string& path) {
   return read_stream(file.get());
 }
 
+std::string_view secret_of_text(std::string_view text) {
+  return trimmed(text);
+}
+
+Result<std::string> read_secret_file(const std::string& path) {
+  const Result<std::string> text = read_text_file(path);
+  if (!text) return invalid_input(fmt::format("Cannot read {}: {}", path, text.error().message));
+  const std::string_view secret = secret_of_text(*text);
+  if (secret.empty()) return invalid_input(path + " is empty");
+  if (secret.find_first_of("\r\n") != std::string_view::npos) return invalid_input(path + " has more than one line");
+  return std::string(secret);
+}
+
+std::string_view secret_in_file(std::string_view word) {
+  for (const std::string_view name : {"requirepass", "cluster-secret", "proxy-secret"}) {
+    if (commands::equals_ignoring_case(word, std::string(name) + "-file")) return name;
+  }
+  return {};
+}
+
 SettingsFile::SettingsFile(Settings& settings, std::vector<std::string>& warnings)
     : settings_(settings), warnings_(warnings) {
   std::error_code none;  // the directory may be gone: then names stay relative
@@ -217,12 +238,16 @@ void SettingsFile::change_directory() {
   settings_.values_.dir = settings_.texts_->of(*find_directive("dir")) = directory_;
 }
 
-Result<std::string> SettingsFile::read(const std::string& path) {
+void SettingsFile::note_source(const std::string& path) {
   ConfigSource& source = settings_.values_.source;
   source.files[path] = file_state(path);
   const std::optional<std::int64_t> edited_ms = modified_ms(path);
   source.has_pipe = source.has_pipe || !edited_ms;
   source.edited_ms = std::max(source.edited_ms, edited_ms);
+}
+
+Result<std::string> SettingsFile::read(const std::string& path) {
+  note_source(path);
   Result<std::string> text = read_text_file(path);
   if (!text) return unreadable(path, text.error());
   return text;
@@ -331,6 +356,11 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
     if (!directive->is(Directive::kEffect) && first) warn(no_effect_note(directive->name));
     return {};
   }
+  if (const std::string_view secret = secret_in_file(name); !secret.empty() && words.size() == 2) {
+    note_source(absolute(words[1]));
+    const Result<std::string> value = read_secret_file(absolute(words[1]));
+    return value ? apply({std::string(secret), *value}, line, fatal) : value.error().message;
+  }
   if (name == "include" && words.size() == 2) {
     Status included = load_files(words[1]);
     if (!included) fatal = included.error();
@@ -354,6 +384,10 @@ std::string SettingsFile::apply(const std::vector<std::string>& words, std::size
     if (!seen_.insert("user " + words[1]).second) {
       return "Error in user declaration '" + words[1] +
              "': Duplicate user found. A user can only be defined once in config files";
+    }
+    for (const std::string& rule : words) {
+      const std::string_view why = rule.starts_with('>') ? why_not_secret(std::string_view(rule).substr(1)) : "";
+      if (!why.empty()) return fmt::format("Invalid password of the user '{}': {}", words[1], why);
     }
     std::string& user = settings_.values_.users.emplace_back();
     for (std::size_t i = 1; i < words.size(); ++i) user += (i == 1 ? "" : " ") + words[i];

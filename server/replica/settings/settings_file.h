@@ -30,6 +30,14 @@ inline constexpr std::string_view kDowngradePrefix = "#! ";
 // The same out of a file; an error is the reason alone, without the file's name.
 [[nodiscard]] Result<std::string> read_text_file(const std::string& path);
 
+// Returns the password or secret that a file holds, without the white space around it. An error names the file.
+[[nodiscard]] Result<std::string> read_secret_file(const std::string& path);
+// Returns the same for the text of such a file.
+[[nodiscard]] std::string_view secret_of_text(std::string_view text);
+// For the first word of a line such as `requirepass-file PATH`, returns the directive whose value is in that file.
+// Returns an empty string for any other word.
+[[nodiscard]] std::string_view secret_in_file(std::string_view word);
+
 // Reads redis.conf text into a Settings (redis.io/docs/management/config-file).
 class SettingsFile {
  public:
@@ -50,6 +58,7 @@ class SettingsFile {
  private:
   // Empty: fine. Otherwise the message under the line.
   [[nodiscard]] std::string apply(const std::vector<std::string>& words, std::size_t line, std::optional<Error>& fatal);
+  void note_source(const std::string& path);
   void change_directory();
   [[nodiscard]] std::string absolute(const std::string& path) const;
 

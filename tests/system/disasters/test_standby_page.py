@@ -62,6 +62,7 @@ class StandbyPage(unittest.TestCase):
     def configure(machine: Machine, *membership: str) -> None:
         text = re.sub(r"(?m)^(node-id|initial-cluster) .*", "", pages.find("deploy.md", "initial-cluster 1="))
         for printed, own in (("10.0.0.1", "127.0.0.1"), ("* -::*", "127.0.0.1"), ("PASSWORD", PASSWORD),
+                             ("CLUSTER-SECRET", "of-the-nodes"), ("PROXY-SECRET", "of-the-proxies"),
                              ("-port 8379", f"-port {machine.http_port}"),
                              ("-port 6380", f"-port {machine.proxy_port}")):
             text = text.replace(printed, own)
@@ -92,7 +93,7 @@ class StandbyPage(unittest.TestCase):
         return output
 
     def start_proxy(self) -> StandaloneProxy:
-        return self.enterContext(StandaloneProxy([*self.main, self.standby], "--proxy-secret", "PROXY-SECRET"))
+        return self.enterContext(StandaloneProxy([*self.main, self.standby], "--proxy-secret", "of-the-proxies"))
 
     def client_of(self, proxy: StandaloneProxy) -> Connection:
         wait_for(lambda: proxy.get("/readyz")[0] == 200, "ready proxy", 60)

@@ -35,7 +35,8 @@ class DeployPage(unittest.TestCase):
         text = "\n".join((text, *more)).replace("10.0.0.1:6379", f"127.0.0.1:{self.shards[0][0].port}")
         for printed, own in (("node-id 1", f"node-id {number}"), ("10.0.0.1", "127.0.0.1"), ("* -::*", "127.0.0.1"),
                              ("8379", machine.http_port), ("-port 6380", f"-port {machine.proxy_port}"),
-                             ("PASSWORD", PASSWORD)):
+                             ("PASSWORD", PASSWORD), ("CLUSTER-SECRET", "of-the-nodes"),
+                             ("PROXY-SECRET", "of-the-proxies")):
             self.assertEqual(text.count(printed), 1, printed)
             text = text.replace(printed, str(own))
         machine.configure(machine.localize(text))
