@@ -81,9 +81,11 @@ std::span<const Command> all_commands() {
       {"install",
        "Put a machine's folder from `init` in place, and start its service",
        "Run it as root. The files go to /etc/redraft and belong to the user redraft. It asks before it replaces other "
-       "files than the package's samples, and keeps those as NAME.previous. It lets the service write to archive-dir.",
+       "files than the package's samples, and keeps those as NAME.previous. It lets the service write to archive-dir. "
+       "A machine of the same cluster keeps its password and secrets, because the folder's may be out of date.",
        {{"FOLDER", {}, "The folder, or - for a tar archive of its content on standard input.", kRequired},
-        {"--no-start", {}, "Do not enable and start the service."}},
+        {"--no-start", {}, "Do not enable and start the service."},
+        {"--replace-secrets", {}, "Give the machine the folder's password and secrets, even if it has others."}},
        "install redraft-setup/10.0.0.1",
        install_setup},
       {"bootstrap",
@@ -345,6 +347,12 @@ std::span<const Command> all_commands() {
        {{"FILE", {}, "The configuration file.", kRequired}},
        "config check /etc/redraft/redraft.conf",
        check_configuration},
+      {"config secret",
+       "Print the password or secret in a file",
+       "Reads the file as requirepass-file does: without a byte-order mark, and without white space around the text.",
+       {{"FILE", {}, "A file with one line.", kRequired}},
+       "config secret redraft-setup/password",
+       print_secret},
       {"cert create",
        "Create a CA and certificates for nodes and clients",
        "Writes NAME.crt and NAME.key, signed by ca.key in the same directory. Creates that CA if it does not exist. "

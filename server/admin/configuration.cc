@@ -15,6 +15,7 @@
 #include "server/replica/peer_port.h"
 #include "server/replica/settings/proxy_settings.h"
 #include "server/replica/settings/settings.h"
+#include "server/replica/settings/settings_file.h"
 #include "server/replica/state/own_users.h"
 
 namespace redraft::admin {
@@ -113,6 +114,14 @@ Status check_settings(replica::Settings& settings, std::vector<std::string>& war
 }
 
 }  // namespace
+
+Status print_secret(const Arguments& arguments, Console& console) {
+  const Result<std::string> secret = replica::read_secret_file(arguments.text("FILE"));
+  if (!secret) return secret.error();
+  console.print(*secret);
+  console.json().name("secret").text(*secret);
+  return Done{};
+}
 
 Status check_configuration(const Arguments& arguments, Console& console) {
   const std::vector<std::string> files = arguments.list("FILE");

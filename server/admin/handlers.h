@@ -18,7 +18,7 @@ Handler bootstrap_groups;
 Handler search_log;
 Handler migrate;
 Handler show_upgrade, finalize_upgrade;
-Handler check_configuration;
+Handler check_configuration, print_secret;
 Handler create_certificates;
 Handler write_report;
 Handler print_generated;

@@ -7,12 +7,13 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <map>
 
 #include "base/hex.h"
 #include "server/admin/certificates.h"
 #include "server/admin/handlers.h"
+#include "server/admin/machine_files.h"
 #include "server/commands/letter_case.h"
+#include "server/replica/settings/secrets.h"
 #include "server/replica/settings/settings_file.h"
 #include "server/tools/output_file.h"
 
@@ -92,7 +93,6 @@ class Setup {
       if (done && RAND_bytes(bytes.data(), bytes.size()) != 1) done = refusal("The system has no random numbers");
       if (done) done = write_text(directory_ / name, to_hex(bytes) + "\n");
     }
-    if (done) done = read_secrets();
     if (done) done = write_certificate(directory_ / "ca", "admin", directory_ / "admin");
     if (done) done = write_script("admin", "redraft-admin", machines.front());
     if (done) done = write_script("cli", "redis-cli", machines.front());
@@ -101,19 +101,19 @@ class Setup {
     for (const Machine& machine : machines) nodes.push_back(machine.address());
     const std::string text = fmt::format(
         "# Applications on this machine connect here, with the password.\nbind 127.0.0.1 -::1\nport {}\n\n"
-        "nodes {}\nproxy-secret {}\n{}\nlogfile /var/log/redraft/redraft-server-proxy.log\n",
-        proxy_port, fmt::join(nodes, ","), secrets_["proxy-secret"], tls_lines("proxy"));
-    return done ? write_folder("proxy", "redraft-proxy.conf", text, "proxy", "proxy") : done;
+        "nodes {}\nproxy-secret-file /etc/redraft/proxy-secret\n{}\nlogfile "
+        "/var/log/redraft/redraft-server-proxy.log\n",
+        proxy_port, fmt::join(nodes, ","), tls_lines("proxy"));
+    if (done) done = write_folder("proxy", "redraft-proxy.conf", text, "proxy", "proxy");
+    return done ? link_secret("proxy", "proxy-secret") : done;
   }
 
-  Status read_secrets() {
+  Status check_secrets() {
     for (const char* const name : kSecretFiles) {
-      const Result<std::string> text = replica::read_text_file(directory_ / name);
-      if (!text) return refusal(fmt::format("Cannot read {}: {}", (directory_ / name).native(), text.error().message));
-      const std::string secret = text->substr(0, text->find_first_of("\r\n"));
-      if (secret.empty()) return refusal((directory_ / name).native() + " is empty");
-      const bool is_plain = secret.find_first_not_of(kHexDigits) == std::string::npos;
-      secrets_[name] = is_plain ? secret : replica::quoted(secret);
+      const Result<std::string> secret = replica::read_secret_file(directory_ / name);
+      if (!secret) return secret.error();
+      const std::string_view why = replica::why_not_secret(*secret);
+      if (!why.empty()) return refusal(fmt::format("Cannot use {}: {}", (directory_ / name).native(), why));
     }
     return Done{};
   }
@@ -127,15 +127,19 @@ class Setup {
         "bootstrap no\n\n"
         "bind {}\nport 0\ntls-port {}\n{}\n"
         "# Metrics, probes and the status page, without a login.\nhttp-bind {}\nhttp-port {}\n\n"
-        "requirepass {}\ncluster-secret {}\nproxy-secret {}\n\n"
+        "requirepass-file /etc/redraft/password\ncluster-secret-file /etc/redraft/cluster-secret\n"
+        "proxy-secret-file /etc/redraft/proxy-secret\n\n"
         "dir /var/lib/redraft\nlogfile /var/log/redraft/redraft-server.log\n"
         "# Point-in-time recovery. Mount another machine's disk here.\n{}\narchive-days 7\n",
         place, machine.is_loopback() ? machine.host : "* -::*", machine.port, tls_lines("node"), machine.host,
-        machine.port + kHttpPortOffset, secrets_["password"], secrets_["cluster-secret"], secrets_["proxy-secret"],
-        archive_lines);
-    std::vector<std::string> warnings;
-    if (const auto valid = replica::Settings::from_text(text, warnings); !valid) return valid.error();
-    return write_folder(machine.folder(), "redraft.conf", text, "node", "node," + machine.host);
+        machine.port + kHttpPortOffset, archive_lines);
+    Status done = write_folder(machine.folder(), "redraft.conf", text, "node", "node," + machine.host);
+    for (const char* const name : kSecretFiles) {
+      if (done) done = link_secret(machine.folder(), name);
+    }
+    if (!done) return done;
+    const Result<MachineFiles> valid = MachineFiles::read(directory_ / machine.folder());
+    return valid ? done : valid.error();
   }
 
  private:
@@ -166,10 +170,20 @@ class Setup {
     return done ? write_text(directory_ / folder / file, text) : done;
   }
 
+  // A hard link keeps the setup at one copy of the secret. Unlike a symbolic one, it has content in a tar archive.
+  Status link_secret(const std::string& folder, const std::string& name) {
+    std::error_code error;
+    const fs::path secret = fs::canonical(directory_ / name, error);
+    if (!error) fs::create_hard_link(secret, directory_ / folder / name, error);
+    if (!error) return Done{};
+    return refusal(fmt::format("Cannot link {} into {}: {}", name, (directory_ / folder).native(), error.message()));
+  }
+
   Status write_script(const std::string& name, std::string_view program, const Machine& first) {
     const std::string text = fmt::format(
         "#!/bin/sh\n# Runs {0} for this cluster. -h chooses another node.\nhere=$(dirname \"$(readlink -f \"$0\")\")\n"
-        "REDISCLI_AUTH=$(cat \"$here/password\") exec {0} -h {1} -p {2} --tls \\\n"
+        "password=$(redraft-admin config secret \"$here/password\") || exit\n"
+        "REDISCLI_AUTH=$password exec {0} -h {1} -p {2} --tls \\\n"
         "  --cacert \"$here/ca.crt\" --cert \"$here/admin.crt\" --key \"$here/admin.key\" \"$@\"\n",
         program, first.host, first.port);
     Status written = write_text(directory_ / name, text);
@@ -179,7 +193,6 @@ class Setup {
 
   fs::path directory_;
   std::vector<fs::path> added_;
-  std::map<std::string, std::string> secrets_;  // as they stand in a configuration
 };
 
 Result<std::vector<Machine>> parse_machines(const std::vector<std::string>& texts) {
@@ -244,7 +257,7 @@ Status write_setup(const Arguments& arguments, Console& console) {
   const std::string directory = arguments.text("--dir", "redraft-setup");
   umask(S_IRWXG | S_IRWXO);
   Setup setup(directory);
-  Status done = option.empty() ? posix_file_system()->make_directories(directory) : setup.read_secrets();
+  Status done = option.empty() ? posix_file_system()->make_directories(directory) : setup.check_secrets();
   if (done && option.empty()) done = setup.create(*machines, proxy_port);
   std::vector<std::string> folders;
   for (std::size_t i = 0; done && i < machines->size(); ++i) {

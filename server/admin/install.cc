@@ -7,22 +7,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <map>
 
 #include "base/unique_fd.h"
 #include "server/admin/handlers.h"
+#include "server/admin/machine_files.h"
 #include "server/admin/service_user.h"
-#include "server/replica/settings/settings_file.h"
 #include "server/tools/restore/lazy_source.h"
 
 namespace redraft::admin {
 namespace {
-
-constexpr std::string_view kConfigDirectory = "/etc/redraft/";
 
 Error file_failure(std::string_view action, const std::string& path) {
   return {ErrorCode::kIo, fmt::format("Cannot {} {}: {}", action, path, std::strerror(errno))};
@@ -45,49 +41,6 @@ Status run_program(std::vector<std::string> words) {
   if (!started || (waitpid(pid, &status, 0) == pid && status == 0)) return started;
   return refusal(fmt::format("This command has failed: {}", fmt::join(words, " ")));
 }
-
-// One machine's folder from `init`.
-struct MachineFiles {
-  std::string unit;
-  std::string config_name;
-  std::map<std::string, std::string> texts = {};  // by path below kConfigDirectory
-  std::string archive = {};
-
-  static Result<MachineFiles> read(const std::string& folder) {
-    const bool is_proxy = std::filesystem::exists(folder + "/redraft-proxy.conf");
-    MachineFiles files{is_proxy ? "redraft-proxy" : "redraft-server", is_proxy ? "redraft-proxy.conf" : "redraft.conf"};
-    const std::string stem = is_proxy ? "tls/proxy" : "tls/node";
-    for (const std::string& name : {files.config_name, std::string("tls/ca.crt"), stem + ".crt", stem + ".key"}) {
-      const Result<std::string> text = replica::read_text_file(folder + "/" + name);
-      if (!text) return refusal(fmt::format("This is no folder from init: {}: {}", name, text.error().message));
-      files.texts[name] = *text;
-    }
-    std::vector<std::string> warnings;
-    const Result<replica::Settings> settings = replica::Settings::from_text(files.texts[files.config_name], warnings);
-    if (!settings) return settings.error();
-    files.archive = *settings->find("archive-dir");
-    return files;
-  }
-
-  // Returns the files that exist with another content, and are not the package's untouched samples.
-  [[nodiscard]] std::vector<std::string> conflicts() const {
-    std::vector<std::string> paths;
-    for (const auto& [name, text] : texts) {
-      const std::string path = std::string(kConfigDirectory) + name;
-      const Result<std::string> present = replica::read_text_file(path);
-      if (present && *present != text && !(name == config_name && is_unused_sample(*present))) paths.push_back(path);
-    }
-    return paths;
-  }
-
-  [[nodiscard]] bool is_unused_sample(const std::string& text) const {
-    std::vector<std::string> warnings;
-    const Result<replica::Settings> settings = replica::Settings::from_text(text, warnings);
-    const auto is_given = [&](std::string_view name) { return settings->given(name); };
-    return settings && std::ranges::none_of(std::array{"nodes", "cluster-secret", "requirepass"}, is_given) &&
-           (unit == "redraft-proxy" || !std::filesystem::exists(settings->values().dir + "/wal"));
-  }
-};
 
 // The service can write to these directories, so a symbolic link in them is never followed.
 Status give_directory(const std::string& path, const ServiceUser& owner) {
@@ -119,11 +72,11 @@ Status place_file(const std::string& path, const std::string& text, const Servic
 }
 
 Status allow_archive(const MachineFiles& files, const ServiceUser& owner) {
-  const std::string drop_ins = fmt::format("/etc/systemd/system/{}.service.d", files.unit);
-  Status done = give_directory(files.archive, owner);
+  const std::string drop_ins = fmt::format("/etc/systemd/system/{}.service.d", files.unit());
+  Status done = give_directory(files.archive(), owner);
   if (done) done = posix_file_system()->make_directories(drop_ins);
   const std::string text =
-      fmt::format("[Unit]\nRequiresMountsFor=\"{0}\"\n\n[Service]\nReadWritePaths=\"{0}\"\n", files.archive);
+      fmt::format("[Unit]\nRequiresMountsFor=\"{0}\"\n\n[Service]\nReadWritePaths=\"{0}\"\n", files.archive());
   return done ? place_file(drop_ins + "/archive.conf", text, ServiceUser{}, 0644) : done;
 }
 
@@ -134,13 +87,13 @@ Status place_files(const MachineFiles& files, const ServiceUser& owner, Console&
   umask(S_IWGRP | S_IWOTH);
   if (done) done = give_directory("/etc/redraft", owner);
   if (done) done = give_directory("/etc/redraft/tls", owner);
-  if (done && !files.archive.empty()) done = allow_archive(files, owner);
+  if (done && !files.archive().empty()) done = allow_archive(files, owner);
   for (const std::string& path : conflicts) {
     const std::string previous = path + ".previous";
     if (done) unlink(previous.c_str());
     if (done && link(path.c_str(), previous.c_str()) != 0) done = file_failure("create", previous);
   }
-  for (const auto& [name, text] : files.texts) {
+  for (const auto& [name, text] : files.texts()) {
     if (done) done = place_file(std::string(kConfigDirectory) + name, text, owner, 0640);
   }
   return done;
@@ -161,19 +114,28 @@ Status install_setup(const Arguments& arguments, Console& console) {
     if (unpacked) unpacked = run_program({"tar", "-xf", "-", "-C", folder});
     if (!unpacked) return unpacked;
   }
-  const Result<MachineFiles> files = MachineFiles::read(folder);
-  Status done = files ? place_files(*files, *owner, console) : files.error();
+  Result<MachineFiles> files = MachineFiles::read(folder);
+  if (!files) return files.error();
+  const std::vector<std::string> kept =
+      arguments.has("--replace-secrets") ? std::vector<std::string>() : files->keep_secrets_of_machine();
+  Status done = place_files(*files, *owner, console);
   if (!done) return done;
-  console.print(fmt::format("Installed {}{} and its certificates", kConfigDirectory, files->config_name));
+  if (!kept.empty()) {
+    console.note(
+        fmt::format("Warning: this machine keeps its {}, although the folder has other values. Update the "
+                    "setup, or add --replace-secrets if the folder is right",
+                    fmt::join(kept, ", ")));
+  }
+  console.print(fmt::format("Installed {}{} and its certificates", kConfigDirectory, files->config_name()));
   const bool starts = !arguments.has("--no-start") && std::filesystem::is_directory("/run/systemd/system");
   if (starts) done = run_program({"systemctl", "daemon-reload"});
-  if (starts && done) done = run_program({"systemctl", "enable", files->unit});
-  if (starts && done) done = run_program({"systemctl", "restart", files->unit});
-  console.json().name("unit").text(files->unit).name("started").boolean(starts && done);
+  if (starts && done) done = run_program({"systemctl", "enable", files->unit()});
+  if (starts && done) done = run_program({"systemctl", "restart", files->unit()});
+  console.json().name("unit").text(files->unit()).name("started").boolean(starts && done);
   const std::string_view state = starts                        ? "is running"
                                  : arguments.has("--no-start") ? "was not started"
                                                                : "was not started, because systemd is not running";
-  if (done) console.print(fmt::format("The service {} {}", files->unit, state));
+  if (done) console.print(fmt::format("The service {} {}", files->unit(), state));
   return done;
 }
 

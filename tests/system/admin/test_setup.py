@@ -31,6 +31,12 @@ class Init(unittest.TestCase):
             self.assertEqual(secret in text, folder != "proxy")
         self.assertEqual([path for path in (self.setup, *self.setup.rglob("*")) if path.stat().st_mode & 0o77], [])
 
+    def test_the_setup_has_one_copy_of_each_secret(self):
+        for name in ("password", "cluster-secret", "proxy-secret"):
+            secret = (self.setup / name).read_text().strip()
+            copies = {(self.setup / path).stat().st_ino for path, text in contents(self.setup).items() if secret in text}
+            self.assertEqual(len(copies), 1, name)
+
     def test_nothing_is_overwritten_and_a_failure_leaves_nothing(self):
         before = contents(self.setup)
         for words, status in ((("127.0.0.9",), 1), (("127.0.0.9", "127.0.0.2", "--meet", "::1"), 1),
@@ -102,6 +108,23 @@ class AsPrinted(unittest.TestCase):
         node = self.top / "127.0.1.1"
         self.assertEqual({path.stat().st_uid for path in (*node.glob("etc/redraft/tls/*"), *node.glob("mnt/backup/*"))},
                          {SERVICE_ID})
+
+    def test_a_stale_folder_brings_no_password_or_secret_back(self):
+        output = self.paste("""
+            redraft-admin init 10.0.0.1 && cp -r redraft-setup stale
+            ssh 10.0.0.1 redraft-admin install $PWD/redraft-setup/10.0.0.1
+            redraft-setup/admin bootstrap
+            redraft-setup/cli CONFIG SET requirepass another proxy-secret of-the-proxies
+            echo another >redraft-setup/password
+            redraft-setup/cli CONFIG REWRITE
+            for option in '' --replace-secrets; do
+              ssh 10.0.0.1 redraft-admin install $PWD/stale/10.0.0.1 --yes $option
+              for _ in {1..300}; do redraft-setup/cli SET key value | grep -x OK && break || sleep 0.2; done
+              redraft-setup/cli GET key | grep -x value
+              stale/cli GET key | grep NOAUTH
+              [ "$option" ] || grep -x of-the-proxies 10.0.0.1/etc/redraft/proxy-secret
+            done""")
+        self.assertIn("this machine keeps its requirepass, proxy-secret", output)
 
     def test_other_files_are_replaced_only_after_a_question_and_the_check_has_the_rights_of_the_service(self):
         output = self.paste("""
