@@ -29,4 +29,7 @@ struct AuditPlan {
   std::vector<LargeValue> large;
 };
 
+// Which of the records that differ between clusters of equal content count in a digest.
+enum class OwnRecords : std::uint8_t { kNone, kSinceLevel7, kAll };
+
 }  // namespace redraft::store

@@ -399,10 +399,7 @@ class Store {
   static constexpr std::size_t kWalkSlice = std::size_t{256} << 10;
 
   // ---- Digest of everything replicated, equal on all nodes at one index: 40 hex digits. Options mimic old releases.
-  // OwnRecords says which of the records that differ between clusters of equal content count.
-  enum class OwnRecords : std::uint8_t { kNone, kSinceLevel7, kAll };
-  [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false,
-                                   OwnRecords counted = OwnRecords::kNone) const;
+  [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false, OwnRecords counted = {}) const;
   [[nodiscard]] std::string digest_of(std::uint32_t db, std::string_view name) const;
 
   // ---- Audit: the same a range at a time, in bounded work (architecture, section 6). The ranges of keys from

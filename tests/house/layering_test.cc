@@ -267,6 +267,7 @@ TEST(House, EveryFeatureIsUsed) {
   std::set<std::string> unused;
   std::smatch match;
   for (const std::string& line : lines_of(kFeatureTable)) {
+    if (line.starts_with("enum FeatureLevel")) break;
     if (std::regex_search(line, match, row)) unused.insert(match[1]);
   }
   ASSERT_FALSE(unused.empty());

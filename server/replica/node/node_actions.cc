@@ -443,7 +443,7 @@ std::vector<std::string> NodeActions::keys_in_slot(std::uint32_t slot, std::uint
 std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
-  using enum store::Store::OwnRecords;
+  using enum store::OwnRecords;
   const Group& group = node_.group();
   const auto counted = group.supports(Feature::kRevocations) ? kNone
                        : group.supports(Feature::kTicketKey) ? kSinceLevel7
