@@ -174,13 +174,15 @@ class Rotation(unittest.TestCase):
         self.proxy_file.write_text(self.proxy_file.read_text().replace("/live/", "/forgotten/"))
         self.proxy.start()
         wait_for(lambda: self.proxy.get("/readyz")[0] == 200, "ready proxy")
-        self.assertEqual(self.client().ask("INCR", "a"), 1)
+        client = self.client()
+        self.assertEqual(client.ask("INCR", "a"), 1)
         self.trust(0, 1)
         self.use_certificate(1)
         proxy = f"the proxy at 127.0.0.1:{self.proxy.port}"
         wait_for(lambda: f"not trusted by {proxy}" in self.problems(), "a proxy that refuses the nodes")
         self.trust(1)
         wait_for(lambda: self.problems().count(f"The CA of {proxy} is not trusted") == 3, "nodes that refuse it")
+        self.assertRegex(client.call("GET", "a").value, b"^CLUSTERDOWN", "the old CA has proven the proxy's link")
 
     def test_one_shard(self):
         self.rotate(1)

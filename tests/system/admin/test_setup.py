@@ -34,8 +34,8 @@ class Init(unittest.TestCase):
     def test_the_setup_has_one_copy_of_each_secret(self):
         for name in ("password", "cluster-secret", "proxy-secret"):
             secret = (self.setup / name).read_text().strip()
-            copies = {(self.setup / path).stat().st_ino for path, text in contents(self.setup).items() if secret in text}
-            self.assertEqual(len(copies), 1, name)
+            copies = [self.setup / path for path, text in contents(self.setup).items() if secret in text]
+            self.assertEqual(len({path.stat().st_ino for path in copies}), 1, name)
 
     def test_nothing_is_overwritten_and_a_failure_leaves_nothing(self):
         before = contents(self.setup)
@@ -134,7 +134,7 @@ class AsPrinted(unittest.TestCase):
             install one && install one
             if install two; then exit 1; fi
             install two --yes
-            cmp one/10.0.0.1/redraft.conf 10.0.0.1/etc/redraft/redraft.conf.previous
+            cmp one/password 10.0.0.1/etc/redraft/password.previous && cmp two/password 10.0.0.1/etc/redraft/password
             check
             chown root:root 10.0.0.1/etc/redraft/tls/node.key
             if check; then exit 1; fi""")

@@ -514,6 +514,15 @@ class Recipes(unittest.TestCase):
             self.paste(self.follower, finish, {"NEW": new})
             self.assertEqual((accepts(old), accepts(new)), (False, True))
 
+    @runs("security.md", "CLIENT KILL USER app")
+    def test_taking_access_away(self, revoke):
+        with self.leader.connect() as admin, Process.connect(self.leader) as client:
+            admin.ask("ACL", "SETUSER", "app", "on", ">word", "+ping")
+            client.ask("AUTH", "app", "word")
+            self.paste(self.follower, revoke)
+            self.assertTrue(client.at_end())
+            admin.ask("ACL", "DELUSER", "app")
+
     @runs("tls.md", "--cacert ca.crt", "CONFIG SET tls-cert-file")
     @runs("migrate.md", "--tls --rdb dump.rdb", "import FILE")
     def test_tls(self, client, reload, fetch, load):
