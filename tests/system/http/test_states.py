@@ -157,11 +157,21 @@ def proxy_cannot_reach_the_leader(directory):
     cluster = with_http(SecureCluster(authority, options=["--tls-cluster", "yes"]))
     for node, port in zip(cluster.nodes, free_ports(3)):
         node.command += ["--proxy-port", str(port)]
-    with cluster, cluster.followers()[0].connect() as connection:
+    other, both = Authority(directory, "other"), directory / "both.crt"
+    both.write_text(authority.certificate().read_text() + other.certificate().read_text())
+    with cluster, cluster.connect() as leader:
         follower = cluster.followers()[0]
-        connection.ask("CONFIG", "SET", "tls-ca-cert-file", Authority(directory, "other").certificate())
+
+        def serve_with(name):
+            leader.ask("CONFIG", "SET", "tls-cert-file", authority.certificate(name),
+                       "tls-key-file", authority.key(name))
+            with follower.connect() as connection:  # a reload makes its proxy port try a new connection
+                connection.ask("CONFIG", "SET", "tls-ca-cert-file", authority.certificate())
+        leader.ask("CONFIG", "SET", "tls-ca-cert-file", both, "tls-client-cert-file", authority.certificate("server"),
+                   "tls-client-key-file", authority.key("server"))
+        serve_with(other.sign("untrusted"))
         expect_failing(follower, "proxy", "certificate verify failed")
-        connection.ask("CONFIG", "SET", "tls-ca-cert-file", authority.certificate())
+        serve_with("server")
         expect_ready(follower)
 
 
