@@ -32,6 +32,10 @@ std::string state_of_files(const Options& options) {
   return state;
 }
 
+bool names_ca(std::string_view directive) {
+  return directive.starts_with("tls-ca-cert-");
+}
+
 bool names_files(std::span<const std::string_view> directives) {
   return std::ranges::any_of(directives, [](std::string_view name) {
     return name.starts_with("tls-") && (name.ends_with("-file") || name.ends_with("-dir") || name.ends_with("-pass"));
@@ -105,7 +109,13 @@ Status Certificates::read_changed(std::span<const std::string_view> changed) {
   if (!loaded.context) return loaded.context.error();
   // The certificate in use may have expired, and that must not block a change of other directives.
   if (new_names || loaded.files != files_ || (has_new_roles && !loaded.failures.empty())) {
-    if (std::string why = objection_to(loaded, has_new_roles); !why.empty()) return invalid_input(std::move(why));
+    const Context& next = **loaded.context;
+    // As in Redis, a command may name any CA, such as that of a server to migrate to.
+    const bool changes_only_trust = context_ != nullptr && std::ranges::all_of(changed, names_ca) &&
+                                    next.server_certificate().serial == context_->server_certificate().serial &&
+                                    next.outgoing_certificate().serial == context_->outgoing_certificate().serial;
+    std::string why = changes_only_trust ? next.expired(std::time(nullptr)) : objection_to(loaded, has_new_roles);
+    if (!why.empty()) return invalid_input(std::move(why));
   }
   install(std::move(loaded));
   return Done{};
