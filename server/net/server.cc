@@ -452,7 +452,8 @@ void Server::each_second() {
 
 void Server::end_untrusted_links() {
   if (certificates_.get() == nullptr) return;
-  peers_.drop_untrusted_links(*certificates_.get());
+  // CAs that exclude this node's own certificate are a mistake, which must not end the quorum at once.
+  if (!certificates_.get()->outgoing_certificate().root.empty()) peers_.drop_untrusted_links(*certificates_.get());
   clients_.end_untrusted_links(*certificates_.get());
 }
 
@@ -535,7 +536,7 @@ const replica::Settings* Server::edited_configuration() {
 void Server::setting_changed(std::string_view name) {
   ports_.share_settings();
   if ((name == "tls-cluster" || name == "tls-replication") && tls::peers_by_tls(settings_)) peers_.drop_plain_links();
-  if (name.starts_with("tls-ca-cert-")) end_untrusted_links();
+  if (name.starts_with("tls-")) end_untrusted_links();
   if (replica::is_redraft_secret(name)) clients_.secrets_changed();
   if (name == "tls-auth-clients-user") ports_.warn_of_certificate_users();
   if (name == "loglevel") set_log_level(settings_.values().log_level);
