@@ -8,7 +8,7 @@ import random
 import signal
 import unittest
 
-from access.guarded import KEYS, Guarded, reads
+from access.guarded import ADMIN, KEYS, Guarded, reads
 from cluster import fresh_seed, wait_for
 from resp import Connection
 from sessions.failures import leader_of
@@ -103,6 +103,10 @@ class History(unittest.TestCase):
         leader = leader_of(group)
         others = [node for node in self.cluster.nodes if node is not leader]
         if fault in ("silent proxy", "both silent"):
+            # An idle link has no heartbeats, so the leader would not notice the silence without this subscriber.
+            marker = self.enterContext(self.proxy.connect())
+            marker.ask("HELLO", 2, "AUTH", *ADMIN, "SETNAME", "marker")
+            marker.ask("SUBSCRIBE", "news")
             self.proxy.signal(signal.SIGSTOP)
         if fault == "crash":
             leader.kill()
@@ -115,6 +119,8 @@ class History(unittest.TestCase):
         leader_of(group if fault in ("none", "silent proxy") else [node for node in group if node is not leader])
         yield others
         self.proxy.signal(signal.SIGCONT)
+        if fault in ("silent proxy", "both silent"):
+            marker.close()
         leader.signal(signal.SIGCONT)
         if fault == "crash":
             self.cluster.start_node(leader)
@@ -126,14 +132,12 @@ class History(unittest.TestCase):
         deletes = self.random.random() < 0.25
         if not self.passwords[name]:
             return self.grant(name)
-        with self.proxy.connect() as marker:
-            marker.ask("HELLO", 2, "AUTH", name, min(self.passwords[name]), "SETNAME", "marker")
-            with self.disturbed() as nodes:
-                if deletes:
-                    self.command("ACL", "DELUSER", name, nodes=nodes)
-                else:
-                    self.command("ACL", "SETUSER", name, "off", "resetpass", nodes=nodes)
-                    self.command("CLIENT", "KILL", "USER", name, nodes=nodes)
+        with self.disturbed() as nodes:
+            if deletes:
+                self.command("ACL", "DELUSER", name, nodes=nodes)
+            else:
+                self.command("ACL", "SETUSER", name, "off", "resetpass", nodes=nodes)
+                self.command("CLIENT", "KILL", "USER", name, nodes=nodes)
         self.passwords[name].clear()
         for client in self.clients:
             client.may_read = client.may_read and client.user != name
