@@ -73,7 +73,7 @@ struct MessageCursor {
   }
 };
 
-// What the newest login ticket of a proxied client depends on (clients/proxy/login_tickets.h).
+// The inputs of the newest login ticket of a proxied client (clients/proxy/login_tickets.h).
 struct IssuedTicket {
   std::uint64_t basis = 0;        // counts the changes of the ticket key and the secrets; 0 if there is no ticket
   std::uint64_t kill_number = 0;  // of the last CLIENT KILL before it

@@ -7,7 +7,7 @@
 
 namespace redraft::net::tls {
 
-// What a process uses its certificates for. The other nodes are assumed to trust the same CAs.
+// A purpose for which a process uses its certificates. The other nodes are assumed to trust the same CAs.
 enum class Role : std::uint8_t {
   kServer,  // for clients, which may trust other CAs
   kNode,    // for other nodes and proxies that connect to it

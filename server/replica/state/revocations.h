@@ -9,7 +9,7 @@
 
 namespace redraft::replica {
 
-// What is known of a client while it is connected to another node, or to none.
+// The facts about a client that a node can check while the client is connected to another node, or to none.
 struct ClientLogin {
   std::string_view user;
   std::uint64_t client_id = 0;

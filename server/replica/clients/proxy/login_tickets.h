@@ -34,7 +34,7 @@ class LoginTickets {
   void turn();
 
  private:
-  // What all tickets depend on.
+  // The inputs that all tickets share.
   struct Basis {
     std::string key = {};
     Secrets of_nodes = {};
