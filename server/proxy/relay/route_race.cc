@@ -63,12 +63,20 @@ void RouteRace::Runner::ping() {
   output = protocol::encode(protocol::Ping{});
 }
 
+void RouteRace::Runner::forget_answers() {
+  answers = longest_us = total_us = 0;
+  shortest_us = UINT64_MAX;
+}
+
 bool RouteRace::Runner::has_stalled() const {
   return answers > 0 && longest_us > shortest_us + kStall_us;
 }
 
+// The control opens first. Its answers from before those of the routes do not count, because a fault of the proxy's own
+// network may begin in between.
 void RouteRace::tick() {
   pings_left_ = kPingsPerTick;
+  if (pings_ == 0) control_.forget_answers();
 }
 
 void RouteRace::step() {
@@ -84,7 +92,7 @@ void RouteRace::step() {
 }
 
 void RouteRace::judge() {
-  ++pings_;
+  if (++pings_ == 1) control_.forget_answers();
   Runner& loser = current_.last_us > challenger_.last_us ? current_ : challenger_;
   const std::uint64_t winner_us = std::min(current_.last_us, challenger_.last_us);
   if (loser.last_us > winner_us + kStall_us) ++loser.stalls;

@@ -52,6 +52,7 @@ class RouteRace {
     void on_written() override {}
     void step();
     void ping();
+    void forget_answers();
     [[nodiscard]] bool is_ready() const { return socket != nullptr && !sent_us && !has_failed; }
     [[nodiscard]] bool has_stalled() const;
 

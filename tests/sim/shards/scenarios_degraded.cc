@@ -250,6 +250,18 @@ void report_outdated_finding(Stage& stage) {
   stage.require(leader.replica().raft()->term() == term, "an outdated finding replaces the leader");
 }
 
+// A delay in the proxy's own network reaches the leader's path first, so a race may begin before the others have it.
+void spread_delay(Stage& stage, LoadedShard& loaded) {
+  const std::uint64_t term = loaded.term();
+  const ProxySockets::PathFault fault{.delay_us = stage.random.between(20'000, 200'000)};
+  stage.count_fault(FaultKind::kSlowLink);
+  loaded.proxy.sockets().faults[&loaded.leader()] = fault;
+  stage.wait(stage.random.below(2 * kOneSecond_us));
+  for (const auto& node : loaded.shard.nodes()) loaded.proxy.sockets().faults[node.get()] = fault;
+  stage.wait(12 * kOneSecond_us);
+  stage.require(loaded.term() == term, "a delay in the proxy's own network replaces the leader");
+}
+
 }  // namespace
 
 // One machine is slow or lossy. Clients get no error and have their rate back, and only a sick leader is replaced.
@@ -308,6 +320,7 @@ void play_healthy_leader(Stage& stage) {
     if (has_distant_node && &loaded.leader() != &first) stage.ask({&first, false}, {{"CLUSTER", "FAILOVER"}});
     return !has_distant_node || &loaded.leader() == &first;
   });
+  if (!has_distant_node && random.chance(1, 4)) return spread_delay(stage, loaded);
   const std::uint64_t term = loaded.term();
   const std::uint64_t kind = has_distant_node ? 0 : random.between(1, 7);
   const std::uint64_t percent = random.between(10, 50);
