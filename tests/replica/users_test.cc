@@ -1,5 +1,8 @@
 // Users are cluster state: one story per test about who may do what, on which node, and since when.
 
+#include <deque>
+#include <variant>
+
 #include "tests/replica/story.h"
 
 namespace redraft::sim {
@@ -223,6 +226,71 @@ TEST_F(UsersTest, NoClientIsAuthenticatedWhileANodeStarts) {
       world_->run_for(1'000);
     }
   }
+}
+
+// A follower with `requirepass` has restarted. It applies entries, but its first read barrier waits for `end_the_wait`.
+class RestartedWithPassword : public ReplicaTest {
+ protected:
+  void SetUp() override {
+    begin(3);
+    admin_ = std::make_unique<Talker>(*world_, leader().id());
+    change({"CONFIG", "SET", "requirepass", "secret"});
+    change({"ACL", "SETUSER", "app", "on", ">old", "~*", "+@all"});
+    node_ = follower();
+    Node& node = world_->node(node_);
+    node.kill();
+    ASSERT_TRUE(node.settings().set("requirepass", "secret").ok());
+    world_->network().loses = [](const raft::Message& message) {
+      return std::holds_alternative<raft::ReadIndexRequest>(message);
+    };
+    node.start();
+    world_->run_for(200'000);
+  }
+  void change(const Command& command) {
+    EXPECT_FALSE(admin_->ask(command).starts_with('-'));
+    const raft::LogIndex index = leader().replica().raft()->commit_index();
+    Node& node = world_->node(follower());
+    EXPECT_TRUE(world_->run_until(1'000'000, [&] { return node.replica().raft()->applied_index() >= index; }));
+  }
+  void end_the_wait() {
+    world_->network().loses = nullptr;
+    world_->run_for(2'000'000);
+  }
+  bool admits(const Command& login) { return visitors_.emplace_back(*world_, node_).ask(login) == "+OK\r\n"; }
+
+  std::unique_ptr<Talker> admin_;
+  std::deque<Talker> visitors_;
+  std::uint64_t node_ = 0;
+};
+
+TEST_F(RestartedWithPassword, ItFollowsAChangeOfPasswordAndKeepsItsClients) {
+  Talker client(*world_, node_);
+  EXPECT_EQ(client.ask({"AUTH", "app", "old"}), "+OK\r\n");
+  change({"ACL", "SETUSER", "app", "resetpass", ">new"});
+  EXPECT_FALSE(admits({"AUTH", "app", "old"}));
+  EXPECT_TRUE(admits({"AUTH", "app", "new"}));
+  end_the_wait();
+  EXPECT_FALSE(client.closed());
+}
+
+TEST_F(RestartedWithPassword, AKillReachesItsClients) {
+  EXPECT_TRUE(admits({"AUTH", "secret"}));  // the simulator gives the first client of each node the same id and address
+  Talker client(*world_, node_);
+  EXPECT_EQ(client.ask({"AUTH", "app", "old"}), "+OK\r\n");
+  change({"ACL", "SETUSER", "app", "off"});
+  change({"CLIENT", "KILL", "USER", "app"});
+  world_->run_for(10'000);
+  EXPECT_TRUE(client.closed());
+}
+
+TEST_F(RestartedWithPassword, StrangersStayOutWhenTheClusterLosesItsPassword) {
+  Talker stranger(*world_, node_);
+  change({"CONFIG", "SET", "requirepass", ""});
+  EXPECT_EQ(stranger.ask({"PING"}), "-NOAUTH Authentication required.\r\n");
+  EXPECT_FALSE(admits({"AUTH", "default", "any"}));
+  end_the_wait();
+  EXPECT_EQ(stranger.ask({"PING"}), "-NOAUTH Authentication required.\r\n");
+  EXPECT_TRUE(admits({"AUTH", "secret"}));
 }
 
 // Whenever the founder ends, the cluster gets the settings and users that it was to begin with.

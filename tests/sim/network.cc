@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "raft/wire.h"
+
 namespace redraft::sim {
 namespace {
 
@@ -10,6 +12,7 @@ using replica::LinkId;
 
 // peers.cc's kind of a frame with a message of Raft.
 constexpr char kMessageFrame = 5;
+constexpr std::size_t kMessagePrefix = 5;
 constexpr std::uint64_t kDelayMin_us = 30;
 constexpr std::uint64_t kDelayMax_us = 300;
 constexpr std::uint64_t kAttemptMax_us = 1'000'000;
@@ -212,6 +215,10 @@ void Network::arrive(std::uint64_t number, int end) {
   direction.bytes -= frame.size();
   trace_.note(schedule_.now_us(), "frame", connection.node[1 - end], connection.node[end], frame.view().substr(0, 64));
   const bool message = !frame.empty() && frame.view().front() == kMessageFrame;
+  if (message && loses != nullptr) {
+    const Result<raft::Envelope> envelope = raft::decode(frame.view().substr(kMessagePrefix), {});
+    if (envelope && loses(envelope->message)) return;
+  }
   if (message && repeat_one_of != 0 && random_.chance(1, repeat_one_of)) {
     repeat(number, end, frame, random_.skewed(10, 300'000));
   }

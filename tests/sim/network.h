@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/shared_bytes.h"
+#include "raft/message.h"
 #include "server/replica/host.h"
 #include "tests/base/random.h"
 #include "tests/sim/schedule.h"
@@ -55,6 +56,8 @@ class Network {
   void deliver_copy(std::uint64_t from, std::uint64_t to, std::string_view frame);
   // One of so many of Raft's messages comes once more, later than those behind it; 0: none.
   std::uint64_t repeat_one_of = 0;
+  // Raft's messages without a payload are lost if this returns true.
+  bool (*loses)(const raft::Message& message) = nullptr;
   // Of the frames for which `applies` holds, one of so many is lost, late or repeated; 0 means none.
   struct Disorder {
     std::uint64_t one_of = 0;

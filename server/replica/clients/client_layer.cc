@@ -289,7 +289,9 @@ void ClientLayer::settings_changed() {
 }
 
 void ClientLayer::caught_up() {
-  if (!users_.settled()) users_.settle(*state_.store());
+  if (users_.settled()) return;
+  config_sync_.keep_strangers_out();
+  users_.settle(*state_.store());
 }
 
 void ClientLayer::state_replaced() {
@@ -297,6 +299,7 @@ void ClientLayer::state_replaced() {
   searches_.scans().attach(*state_.store());
   watched_keys_.state_replaced();
   redis_replicas_.state_replaced();
+  config_sync_.keep_strangers_out();
   users_.adopt();
   events_.forget_tracked();
   events_.miss_messages();
@@ -328,7 +331,13 @@ bool ClientLayer::describe_node(const commands::Command& command, Arguments argu
   return true;
 }
 
+void ClientLayer::user_changed(std::string_view name) {
+  if (users_.settled()) config_sync_.keep_strangers_out();
+  users_.changed(name);
+}
+
 void ClientLayer::users_replaced(const std::set<std::string>& names) {
+  if (users_.settled()) config_sync_.keep_strangers_out();
   users_.all_changed(names);
   config_sync_.acl_load_applied();
 }

@@ -190,7 +190,7 @@ class ClientLayer final : public GroupClients {
     local_commands_.run_queued(sessions_.find(running_.session), command, arguments, reply);
   }
   void denied(std::uint32_t db, const commands::Command& command, Arguments arguments, std::string_view where) override;
-  void user_changed(std::string_view name) override { users_.changed(name); }
+  void user_changed(std::string_view name) override;
   void users_replaced(const std::set<std::string>& names) override;
   void change_applied(const commands::Context& context, std::string_view reply) override;
   void poisoned(Arguments arguments) override;

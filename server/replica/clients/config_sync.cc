@@ -55,9 +55,18 @@ void ConfigSync::start(std::span<const UserChange> log, bool has_cluster) {
     const bool has_cluster_lines = ConfigRecord(ConfigLines()).differs_for_cluster(lines_);
     has_changes_ = knows_users && (changed || (!had_record && has_cluster_lines) || !first.changes.empty());
     withholds_data_ = first.changes_users;
-    if (first.wants_password || first.changes_users) users_.keep_provisional();
+    if (first.changes_users) users_.keep_provisional();
+    guards_password_ = first.wants_password && !first.changes_users;
   }
   users_.start(store, expected, has_cluster);
+}
+
+void ConfigSync::keep_strangers_out() {
+  const commands::AclUsers& applied = group_.state().users();
+  if (!guards_password_ || !applied.open_to_strangers()) return;
+  guards_password_ = false;
+  withholds_data_ = true;
+  users_.keep(users_after(*group_.state().store(), plan(applied, origin_of_users()).changes));
 }
 
 bool ConfigSync::work_is_left() const {
@@ -183,7 +192,7 @@ void ConfigSync::applied(std::string_view reply) {
 
 void ConfigSync::finish() {
   step_ = Step::kDone;
-  has_changes_ = withholds_data_ = false;
+  has_changes_ = withholds_data_ = guards_password_ = false;
   reasons_ = {};
   for (const std::string& warning : std::exchange(warnings_, {})) host_.log(LogLevel::kWarning, warning);
   write_record();

@@ -31,6 +31,9 @@ class ConfigSync {
   // Starts the synchronization. Also initializes `Users` with the users that will exist once the unapplied changes in
   // `log` and this node's own changes are applied.
   void start(std::span<const UserChange> log, bool has_cluster);
+  // Call it before applied users take effect. If the cluster has lost its password while this node was down, the
+  // password of the configuration stays in force on this node until the cluster has it too.
+  void keep_strangers_out();
   void turn();
   [[nodiscard]] bool work_is_left() const;
   [[nodiscard]] bool awaits_leader() const { return step_ == Step::kSent || step_ == Step::kSentOverBackup; }
@@ -82,6 +85,7 @@ class ConfigSync {
   std::optional<ConfigLines> loading_users_;
   bool has_changes_ = false;
   bool withholds_data_ = false;
+  bool guards_password_ = false;  // the configuration requires a password, and the cluster has had one so far
 
   Step step_ = Step::kDone;
   // In step kWait, and while changes are sent, the time at which the next attempt begins.

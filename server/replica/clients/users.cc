@@ -235,9 +235,9 @@ void Users::join_cluster() {
   });
 }
 
-void Users::keep_current() {
+void Users::keep(commands::AclUsers users) {
   if (state_ == State::kApplied) {
-    expected_ = users_;
+    expected_ = std::move(users);
     state_ = State::kExpected;
   }
   provisional_ = true;

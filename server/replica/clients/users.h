@@ -81,14 +81,14 @@ class Users {
   // Called when this node joins a cluster that another node bootstrapped. The users become unknown until the cluster's
   // state arrives.
   void join_cluster();
-  // Keeps the current users in force until `end_provisional`, while the state of another group replaces this one's.
-  void keep_current();
+  // Puts `users` in the place of the applied ones until `end_provisional`. Expected users stay as they are.
+  void keep(commands::AclUsers users);
   // Switches from the expected users to the applied users. Called between two entries, once all entries that were in
   // the log at startup are applied.
   void settle(const store::Store& store);
   // From `keep_provisional` until `end_provisional`, `settle` and `adopt` do nothing, because ConfigSync has yet to
-  // compare the applied users with this node's configuration, or to change them. Call `keep_provisional` before
-  // `start`.
+  // change the applied users. The node then misses revocations, so it must serve no data. Call `keep_provisional`
+  // before `start`.
   void keep_provisional() { provisional_ = true; }
   void end_provisional(const store::Store& store);
   [[nodiscard]] bool settled() const { return state_ == State::kApplied; }

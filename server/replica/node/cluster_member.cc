@@ -332,7 +332,7 @@ void ClusterMember::enter_group(const GroupChange::Destination& destination) {
   identity_.incarnation = incarnation_.value;
   identity_.founded_alone = false;
   next_members_ = destination.members;
-  clients_.users().keep_current();
+  clients_.users().keep(clients_.users().present());  // until the other group's state has arrived
   group_.start_over(identity_);
   peers_.leave_group();
   DiskRequest request;
