@@ -48,7 +48,7 @@ Status give_directory(const std::string& path, const ServiceUser& owner) {
   const bool is_new = std::filesystem::create_directories(path, error);
   if (error) return refusal(fmt::format("Cannot create {}: {}", path, error.message()));
   const UniqueFd directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   if (!directory.valid() || fstat(directory.get(), &status) != 0) return file_failure("open", path);
   if (status.st_uid == owner.user) return Done{};
   const bool is_given =

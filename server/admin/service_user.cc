@@ -23,7 +23,7 @@ std::optional<ServiceUser> ServiceUser::find() {
 
 bool ServiceUser::is_meant_by(const std::string& path) const {
   const auto owns = [this](const std::filesystem::path& one) {
-    struct stat file {};
+    struct stat file{};
     return stat(one.c_str(), &file) == 0 && (file.st_uid == user || file.st_gid == group);
   };
   std::error_code unknown;

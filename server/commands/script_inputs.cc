@@ -22,8 +22,7 @@ bool change_counts(store::SubscriberCounts& counts, std::string_view changes, st
       counts[std::move(key)] = count;
     }
   };
-  return store::read_count_changes(
-      changes, breather, [&counts] { counts.clear(); }, set);
+  return store::read_count_changes(changes, breather, [&counts] { counts.clear(); }, set);
 }
 
 // A proxy repeats at every shard those subscriptions that may match keyspace events.

@@ -127,7 +127,7 @@ void add_migration(const Info& info, Json& json) {
   json.end_object();
 }
 
-void add_series(std::string_view name, const std::deque<History::Point>& points, double History::Point::*figure,
+void add_series(std::string_view name, const std::deque<History::Point>& points, double History::Point::* figure,
                 Json& json) {
   json.name(name).begin_array();
   for (const History::Point& point : points) json.number(point.*figure);

@@ -34,10 +34,10 @@ class Strings {
     next();  // the opening quote
     const char* at = next();
     while (*at != '"') [[unlikely]] {
-        const char* const after = check_special(at);
-        if (after == nullptr) return nullptr;
-        while (at < after) at = next();
-      }
+      const char* const after = check_special(at);
+      if (after == nullptr) return nullptr;
+      while (at < after) at = next();
+    }
     return at + 1;
   }
 
@@ -48,9 +48,9 @@ class Strings {
   }
   [[gnu::always_inline]] const char* next() {
     while (bits_ == 0) [[unlikely]] {
-        block_ += 64;
-        load();
-      }
+      block_ += 64;
+      load();
+    }
     const char* const at = block_ + std::countr_zero(bits_);
     bits_ &= bits_ - 1;
     return at;
@@ -90,8 +90,8 @@ class NameHashes {
     const auto tag = static_cast<std::uint16_t>(hash >> 38 | 1);
     std::size_t slot = hash >> 54;
     for (; tags_[slot] != 0; slot = (slot + 1) % tags_.size()) [[unlikely]] {
-        if (tags_[slot] == tag) return false;
-      }
+      if (tags_[slot] == tag) return false;
+    }
     tags_[slot] = tag;
     return true;
   }

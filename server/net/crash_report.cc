@@ -147,7 +147,7 @@ CrashReporter::CrashReporter(const std::string& log_file, const ApplyRecordFile*
   void* frame = nullptr;
   backtrace(&frame, 1);
   use_signal_stack();
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_sigaction = on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (FatalSignal& fatal : fatal_signals) sigaction(fatal.number, &action, &fatal.previous);

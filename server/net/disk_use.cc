@@ -24,7 +24,7 @@ std::uint64_t blocks_below(const std::string& directory) {
   std::error_code error;
   for (auto entry = fs::recursive_directory_iterator(directory, error); !error && entry != fs::end(entry);
        entry.increment(error)) {
-    struct stat file {};
+    struct stat file{};
     if (lstat(entry->path().c_str(), &file) == 0) bytes += static_cast<std::uint64_t>(file.st_blocks) * 512;
   }
   return bytes;
@@ -36,7 +36,7 @@ std::uint64_t newest_snapshot_s(const std::string& directory) {
   std::error_code error;
   for (auto entry = fs::directory_iterator(directory, error); !error && entry != fs::end(entry);
        entry.increment(error)) {
-    struct stat file {};
+    struct stat file{};
     if (entry->path().extension() != ".rsnap" || stat(entry->path().c_str(), &file) != 0) continue;
     newest_s = std::max(newest_s, static_cast<std::uint64_t>(file.st_mtime));
   }

@@ -99,7 +99,7 @@ class WordReader {
     while (!words_.empty()) rest.push_back(next<Field>());
   }
   template <class Message>
-  requires requires(Message& message) { Message::fields(message); }
+    requires requires(Message& message) { Message::fields(message); }
   void read(Message& message) {
     std::apply([this](auto&... fields) { (this->read(fields), ...); }, Message::fields(message));
   }

@@ -21,14 +21,10 @@ class PortableNumbers {
 
   [[nodiscard]] static bool uses_own_math() { return numbers_ == Numbers::kOwnMath; }
 #if defined(__x86_64__)
-  [[nodiscard]] static bool enabled() {
-    return numbers_ != Numbers::kNative;
-  }
+  [[nodiscard]] static bool enabled() { return numbers_ != Numbers::kNative; }
 #else
   // Other processors have no earlier results to keep, and the portable ones are the closest to those of x86-64.
-  [[nodiscard]] static bool enabled() {
-    return true;
-  }
+  [[nodiscard]] static bool enabled() { return true; }
 #endif
 
  private:

@@ -70,7 +70,7 @@ std::optional<BloomLayer> BloomShape::next_layer() const {
   return next;
 }
 
-std::uint64_t BloomShape::total(std::uint64_t BloomLayer::*field) const {
+std::uint64_t BloomShape::total(std::uint64_t BloomLayer::* field) const {
   std::uint64_t sum = 0;
   for (const BloomLayer& layer : layers) sum += layer.*field;
   return sum;

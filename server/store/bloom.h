@@ -31,7 +31,7 @@ struct BloomShape {
   // Returns the layer that a scaling filter adds next, or nothing if that would exceed a limit.
   [[nodiscard]] std::optional<BloomLayer> next_layer() const;
   // Returns the sum of one field over all layers.
-  [[nodiscard]] std::uint64_t total(std::uint64_t BloomLayer::*field) const;
+  [[nodiscard]] std::uint64_t total(std::uint64_t BloomLayer::* field) const;
 
   std::uint64_t options = kExactSize | kWideHashes;
   std::uint64_t expansion = 0;

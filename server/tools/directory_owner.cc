@@ -44,7 +44,7 @@ Status DirectoryOwner::chown_new_files() const {
   if (geteuid() != 0) return Done{};
   for (const std::filesystem::path& path : list()) {
     if (existing_.contains(path)) continue;
-    struct stat folder {};
+    struct stat folder{};
     const bool found = stat(path.parent_path().c_str(), &folder) == 0;
     if (found && (folder.st_uid == 0 || lchown(path.c_str(), folder.st_uid, folder.st_gid) == 0)) continue;
     return Error{ErrorCode::kIo, fmt::format("cannot change the owner of {}: {}", path.native(), std::strerror(errno))};

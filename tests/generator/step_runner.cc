@@ -11,9 +11,8 @@ StepRunner::StepRunner()
     : node_(std::make_unique<store::Store>(store::Options{.databases = 16}), 0, 0, CheckedNode::Checks::kNone) {
   node_.on_event(
       [this](std::uint32_t db, std::string_view name, std::string_view key) { events_ += event_line(db, name, key); });
-  node_.store().on_expired([this](std::uint32_t db, std::string_view key) {
-    expired_.push_back({db, {std::string(key)}});
-  });
+  node_.store().on_expired(
+      [this](std::uint32_t db, std::string_view key) { expired_.push_back({db, {std::string(key)}}); });
   node_.store().on_fields_expired(
       [this](std::uint32_t db, std::string_view key, std::span<const std::string> fields, auto) {
         expired_.push_back({db, {std::string(key)}});

@@ -268,8 +268,8 @@ Status SnapshotFiles::load(BulkDone& done) {
   if (is_new) receiver_.reset();
   Result<std::unique_ptr<snapshot::SnapshotReader>> reader = snapshot::SnapshotReader::open(files_, *path);
   if (!reader) return reader.error();
-  Result<LoadedSnapshot> loaded = load_snapshot(
-      **reader, [](std::uint64_t, std::uint64_t) {}, done.kind == BulkRequest::Kind::kVerify);
+  Result<LoadedSnapshot> loaded =
+      load_snapshot(**reader, [](std::uint64_t, std::uint64_t) {}, done.kind == BulkRequest::Kind::kVerify);
   if (!loaded) return loaded.error();
   done.loaded = std::make_unique<LoadedSnapshot>(std::move(*loaded));
   return Done{};

@@ -8,7 +8,7 @@ namespace {
 
 // Returns the highest value that a quorum has reported. This node, and one that has reported none, count as unlimited.
 std::uint64_t value_of_quorum(const raft::Configuration& members, const Peers& peers,
-                              std::uint64_t PeerStatus::*field) {
+                              std::uint64_t PeerStatus::* field) {
   std::vector<std::uint64_t> values;
   for (const raft::Member& member : members.members()) {
     const std::uint64_t value = peers.view(member.id.value).status.*field;

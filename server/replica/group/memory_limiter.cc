@@ -146,7 +146,7 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
     wanted.refunds_above = state_.memory_budget().charged() + tolerance;
   }
   // A grant is half the tolerance below the wanted values, so that it stays valid while they vary.
-  const auto is_close = [&](std::int64_t Grant::*value) {
+  const auto is_close = [&](std::int64_t Grant::* value) {
     return (*granted_).*value <= wanted.*value && (*granted_).*value >= wanted.*value - tolerance;
   };
   if (granted_ && is_close(&Grant::ceiling) && is_close(&Grant::per_write) && is_close(&Grant::refunds_above)) return;

@@ -109,7 +109,7 @@ class ClientConditionReader {
     return [skip, caller = &context_.session](const Session& one) { return !skip || &one != caller; };
   }
 
-  ClientCondition older(std::string_view name, std::string_view value, std::uint64_t Session::*since_ms) {
+  ClientCondition older(std::string_view name, std::string_view value, std::uint64_t Session::* since_ms) {
     const std::optional<std::int64_t> seconds = resp::parse_int64(value);
     if (!seconds) return fail("ERR " + std::string(name) + " is not an integer or out of range");
     if (*seconds < 1) return fail("ERR " + std::string(name) + " should be greater than 0");

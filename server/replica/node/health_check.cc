@@ -73,7 +73,7 @@ void HealthCheck::measure() {
   const std::uint64_t now_us = node_.now().monotonic_us;
   const std::uint64_t elapsed_us = now_us - std::exchange(measured_us_, now_us);
   const CpuCounters earlier = std::exchange(cpu_, host.read_cpu_counters());
-  const auto percent_of = [&](std::uint64_t CpuCounters::*counter, std::uint64_t whole) {
+  const auto percent_of = [&](std::uint64_t CpuCounters::* counter, std::uint64_t whole) {
     return std::min<std::uint64_t>(100 * minus_or_zero(cpu_.*counter, earlier.*counter) / std::max(whole, 1UL), 100);
   };
   own_.paused_percent = percent_of(&CpuCounters::late_timers, cpu_.timers - earlier.timers);

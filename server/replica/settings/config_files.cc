@@ -9,14 +9,14 @@
 namespace redraft::replica {
 
 std::string file_state(const std::string& path) {
-  struct stat file {};
+  struct stat file{};
   if (path.empty() || stat(path.c_str(), &file) != 0) return "none ";
   // The status time also changes with the permissions.
   return fmt::format("{}:{}:{}.{} ", file.st_ino, file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec);
 }
 
 std::optional<std::int64_t> modified_ms(const std::string& path) {
-  struct stat file {};
+  struct stat file{};
   if (stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return std::nullopt;
   return file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000;
 }

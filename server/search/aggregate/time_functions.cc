@@ -27,7 +27,7 @@ constexpr Function timestamp_function(std::string_view name) {
   return {name, 1, 1, of_timestamp<kOperation, TimeRules::kRedis>, of_timestamp<kOperation, TimeRules::kLegacy>};
 }
 
-template <std::int64_t CivilTime::*kField, std::int64_t kOffset = 0>
+template <std::int64_t CivilTime::* kField, std::int64_t kOffset = 0>
 std::int64_t calendar_field(std::int64_t timestamp) {
   return to_civil(timestamp).*kField + kOffset;
 }

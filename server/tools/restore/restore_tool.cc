@@ -79,7 +79,7 @@ Status check_is_free_for_shards(FileSystem& files, const std::string& directory)
 // An empty directory that the operator has prepared for the shard is replaced, and keeps its owner.
 Status name_shard_directory(FileSystem& files, const std::string& directory) {
   const std::string unfinished = directory + std::string(kUnfinishedShardSuffix);
-  struct stat prepared {};
+  struct stat prepared{};
   if (geteuid() == 0 && stat(directory.c_str(), &prepared) == 0 &&
       lchown(unfinished.c_str(), prepared.st_uid, prepared.st_gid) != 0) {
     return Error{ErrorCode::kIo, fmt::format("cannot change the owner of {}: {}", unfinished, std::strerror(errno))};

@@ -10,8 +10,7 @@ NodeRelays::NodeRelays(Node& node, const std::vector<Node*>& nodes, Schedule& sc
                        std::uint64_t seed)
     : nodes_(nodes),
       schedule_(schedule),
-      sockets_(
-          &node, schedule, network, seed, [&node] { return node.up() && !node.paused(); }, [this] { run(); }) {
+      sockets_(&node, schedule, network, seed, [&node] { return node.up() && !node.paused(); }, [this] { run(); }) {
   node.relays = this;
 }
 

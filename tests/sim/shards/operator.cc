@@ -107,32 +107,25 @@ void Operator::create_cluster() {
     const std::uint64_t from = (shard->number() - 1) * store::kSlotCount / plan.first_shards;
     const std::uint64_t to = shard->number() * store::kSlotCount / plan.first_shards - 1;
     if (shard->number() > 1)
-      pursue(
-          "add " + shard->name(), [&] { return shard->newest().member; }, [&] { meet(*shard); });
+      pursue("add " + shard->name(), [&] { return shard->newest().member; }, [&] { meet(*shard); });
     pursue(
         "assign slots", [&] { return !shard->newest().served.empty(); },
-        [&] {
-          send(*shard, {"ADDSLOTSRANGE", std::to_string(from), std::to_string(to)});
-        });
-    pursue(
-        "get the names of nodes", [&] { return knows_names(*shard); }, [] {});
+        [&] { send(*shard, {"ADDSLOTSRANGE", std::to_string(from), std::to_string(to)}); });
+    pursue("get the names of nodes", [&] { return knows_names(*shard); }, [] {});
   }
 }
 
 void Operator::finish() {
   running_ = false;
   while (Shard* shard = cluster_.outcome.broken ? nullptr : next_to_join()) {
-    pursue(
-        "add " + shard->name(), [&] { return shard->newest().member; }, [&] { meet(*shard); });
+    pursue("add " + shard->name(), [&] { return shard->newest().member; }, [&] { meet(*shard); });
   }
   if (!cluster_.plan.removes_shard) return;
-  pursue(
-      "remove a shard", [this] { return leaving_ != nullptr && leaving_->retired(); }, [this] { remove_shard(); });
+  pursue("remove a shard", [this] { return leaving_ != nullptr && leaving_->retired(); }, [this] { remove_shard(); });
 }
 
 std::string Operator::name_in(Shard& shard) {
-  pursue(
-      "get the names of nodes", [&] { return knows_names(shard); }, [] {});
+  pursue("get the names of nodes", [&] { return knows_names(shard); }, [] {});
   return cluster_.outcome.broken ? std::string() : any_name(shard);
 }
 

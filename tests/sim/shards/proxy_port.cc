@@ -57,8 +57,7 @@ ProxyPort::ProxyPort(Node* node, std::vector<std::string> seeds, const std::vect
       nodes_(nodes),
       schedule_(schedule),
       random_(seed),
-      sockets_(
-          node, schedule, network, random_.next(), [this] { return runs(); }, [this] { proxy_->end_turn(); }) {
+      sockets_(node, schedule, network, random_.next(), [this] { return runs(); }, [this] { proxy_->end_turn(); }) {
   if (node_ != nullptr) node_->own_proxy = this;
   tick();
 }

@@ -250,9 +250,8 @@ void play_stale_copy(Stage& stage) {
   });
   for (const std::string& key : keys) {
     Answer read;
-    stage.retry(10 * kOneSecond_us, "a key is not served after the reattachment", [&] {
-      return succeeded(read = stage.ask(stage.proxy_port(other), {{"GET", key}}));
-    });
+    stage.retry(10 * kOneSecond_us, "a key is not served after the reattachment",
+                [&] { return succeeded(read = stage.ask(stage.proxy_port(other), {{"GET", key}})); });
     const bool may_be_lost = key == arrives;
     const bool fits = key == leaves && has_left ? read.reply.text == "new" : may_be_lost || !read.reply.text.empty();
     stage.require(fits, "a key has the wrong value after the reattachment: " + describe(read));

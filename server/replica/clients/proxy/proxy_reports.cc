@@ -23,8 +23,7 @@ std::string host_of_proxy(const Session& session) {
 // A proxy must not be able to add lines to INFO.
 std::string printable_prefix(std::string_view text, std::size_t size_max) {
   std::string result(text.substr(0, size_max));
-  std::ranges::replace_if(
-      result, [](char c) { return c < ' ' || c > '~'; }, '?');
+  std::ranges::replace_if(result, [](char c) { return c < ' ' || c > '~'; }, '?');
   return result;
 }
 

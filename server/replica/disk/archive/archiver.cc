@@ -153,9 +153,11 @@ Status Archiver::copy_all(const Snapshots& snapshots) {
   const ArchiveContents& contents = folder_.contents();
   const ArchiveFeed::EntryId applied = offer_.confirmed.applied;
   const bool archive_is_ahead = applied.index.value < state_->inherited_index ||
-                                std::ranges::any_of(contents.snapshots, [&](const ArchivedSnapshot& file) {
-                                  return file.index <= applied.index.value && file.term > applied.term.value;
-                                });
+                                std::ranges::any_of(
+                                    contents.snapshots,
+                                    [&](const ArchivedSnapshot& file) {
+                                      return file.index <= applied.index.value && file.term > applied.term.value;
+                                    });
   if (confirmed_since_open() && archive_is_ahead) state_->diverged = true;
   if (awaits_first_snapshot()) {
     if (Status begun = begin_timeline(snapshots); !begun || awaits_first_snapshot()) return begun;

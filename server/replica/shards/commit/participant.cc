@@ -44,10 +44,13 @@ bool can_grant_unapplied(const ShardStep& step, const store::ShardState& shards)
 
 // Returns true if an MSET of the request's keys would change neither now nor later which keys exist.
 bool has_persistent_strings(const store::Store& store, const ShardStep& request) {
-  return request.db < store.database_count() && std::ranges::all_of(request.keys, [&](const std::string& name) {
-           const store::Key* const key = store.peek(request.db, name);
-           return key != nullptr && key->object() == nullptr && !key->has_deadline();
-         });
+  return request.db < store.database_count() && std::ranges::all_of(
+                                                    request.keys,
+                                                    [&](const std::string& name) {
+                                                      const store::Key* const key = store.peek(request.db, name);
+                                                      return key != nullptr && key->object() == nullptr &&
+                                                             !key->has_deadline();
+                                                    });
 }
 
 bool step_calls_functions(const ShardStep& step) {

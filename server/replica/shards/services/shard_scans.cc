@@ -178,8 +178,7 @@ void ShardScans::fetch(ShardId shard, Part& part, std::uint64_t delay_us) {
 // These requests may be lost, because a leader ends a pause and drops a scan by itself after a while.
 void ShardScans::notify(ShardId shard, ScanRequest::Kind kind) {
   const ScanRequest request{.kind = kind, .search = request_.search, .pauses_moves = kind == ScanRequest::Kind::kRenew};
-  calls_.send(
-      shard, request, [](const CallReply&) {}, kPauseRenewal_us);
+  calls_.send(shard, request, [](const CallReply&) {}, kPauseRenewal_us);
 }
 
 std::uint64_t ShardScans::next_step_us() const {
