@@ -1,4 +1,4 @@
-# Cross-compiles for arm64 with Debian's crossbuild-essential-arm64 and the :arm64 packages of the libraries.
+# Cross-compiles for arm64 with the compiler of `cmake/toolchain arm64` and Debian's :arm64 packages of the libraries.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)

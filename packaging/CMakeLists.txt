@@ -9,6 +9,12 @@ endforeach()
 add_custom_target(programs ALL DEPENDS redraft-server redraft-admin ${generated})
 
 install(TARGETS redraft-server redraft-admin COMPONENT program)
+foreach(name libstdc++.so.6 libgcc_s.so.1)  # cmake/compiler.cmake
+  install(FILES ${runtime_${name}} RENAME ${name} DESTINATION lib/redraft COMPONENT program)
+  install(CODE "execute_process(COMMAND ${CMAKE_STRIP} --strip-debug
+                \$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/redraft/${name} COMMAND_ERROR_IS_FATAL ANY)" COMPONENT program)
+endforeach()
+install(FILES gcc-runtime DESTINATION ${docs}/libraries COMPONENT program)
 foreach(program redraft-admin redraft-server)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${program}.1 DESTINATION ${CMAKE_INSTALL_DATADIR}/man/man1 COMPONENT program)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/bash-completion RENAME ${program}

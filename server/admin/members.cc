@@ -110,8 +110,7 @@ Status request_transfer(const Cluster& cluster, const Node& target) {
 
 // A leader abandons a transfer that takes too long, so the request is repeated. If `excluded` is not empty, any leader
 // outside of it will do.
-Status transfer_to(Cluster& cluster, const Node& chosen, const NodeIds& excluded = {}) {
-  const Node target = chosen;
+Status transfer_to(Cluster& cluster, const Node target, const NodeIds& excluded = {}) {
   if (const Status requested = request_transfer(cluster, target); !requested) {
     return refusal(fmt::format("Cannot transfer leadership to {}: {}", target.name(), requested.error().message));
   }

@@ -53,7 +53,9 @@ std::string_view source_count_error(Operation operation, std::size_t count) {
 
 // The steps that add a source to the result, for a vector or a byte. `twice` has the bits that two sources have set.
 constexpr auto kCopyStep = [](auto* result, auto* /*twice*/, auto* source) { result->value = source->value; };
-constexpr auto kNotStep = [](auto* result, auto* /*twice*/, auto* source) { result->value = ~source->value; };
+constexpr auto kNotStep = [](auto* result, auto* /*twice*/, auto* source) {
+  result->value = static_cast<decltype(auto(source->value))>(~source->value);
+};
 constexpr auto kAndStep = [](auto* result, auto* /*twice*/, auto* source) { result->value &= source->value; };
 constexpr auto kAndNotStep = [](auto* result, auto* /*twice*/, auto* source) { result->value &= ~source->value; };
 constexpr auto kOrStep = [](auto* result, auto* /*twice*/, auto* source) { result->value |= source->value; };

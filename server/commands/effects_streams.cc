@@ -24,6 +24,7 @@ const store::Stream* find_whole_stream(const store::Store& store, std::uint32_t 
 // Returns the ids in a reply of XREADGROUP or XCLAIM, which lists either entries or bare ids.
 std::vector<std::string_view> ids_of(const resp::Reply& entries) {
   std::vector<std::string_view> ids;
+  ids.reserve(entries.elements.size());
   for (const resp::Reply& entry : entries.elements) {
     ids.push_back(entry.elements.empty() ? entry.text : entry.elements.front().text);
   }

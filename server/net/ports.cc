@@ -95,6 +95,7 @@ Status Ports::try_settings(std::span<const std::string_view> changed) {
     }
   }
   std::vector<std::uint16_t> ports_before;
+  ports_before.reserve(ports_.size());
   for (const OpenPort& one : ports_) ports_before.push_back(one.port);
   if (const Status moved = move_client_ports(changed); !moved.ok()) {
     restore_client_ports(ports_before);

@@ -52,6 +52,7 @@ class MaxmemoryTest : public ReplicaTest {
   }
   static std::vector<Command> sets(std::size_t count, std::size_t bytes, const std::string& prefix = "k") {
     std::vector<Command> commands;
+    commands.reserve(count);
     for (std::size_t i = 0; i < count; ++i) {
       commands.push_back({"SET", prefix + std::to_string(i), std::string(bytes, 'v')});
     }

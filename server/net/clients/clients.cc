@@ -394,6 +394,7 @@ void Clients::keep_memory_bound() {
   if (eviction_.idle()) recount_memory();
   if (eviction_.bytes() < max) return;
   std::vector<Client*> all;
+  all.reserve(by_number_.size());
   for (const auto& [number, client] : by_number_) all.push_back(client.get());
   for (Client* client : eviction_.choose(std::move(all), max)) evict(*client);
 }

@@ -21,7 +21,7 @@ Value::Value(Array items) {
     deepest = std::max(deepest, item.depth());
     bytes += item.memory();
   }
-  state_ = std::make_shared<const Items>(Items{std::move(items), deepest + 1, bytes});
+  state_.emplace<std::shared_ptr<const Items>>(std::make_shared<Items>(std::move(items), deepest + 1, bytes));
 }
 
 const Value::Array& Value::array() const {

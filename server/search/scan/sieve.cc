@@ -119,6 +119,7 @@ void Sieve::prepare_leaf(Node& leaf, std::size_t& steps) {
   }
   if (leaf.access == Node::Access::kCursors && clause.kind == Clause::Kind::kText && !clause.is_word()) {
     std::vector<TermNumber> terms;
+    terms.reserve(leaf.cursors.size());
     for (const Cursor& cursor : leaf.cursors) terms.push_back(cursor.term);
     evaluator_.set_expansion(clause, std::move(terms), end_);
   }

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from cluster import ROOT
 
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 include(cmake/warnings.cmake)
 include(cmake/compiler_cache.cmake)
 include_directories(.)

@@ -29,7 +29,7 @@ class Runtests(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in PROGRAMS:
             self.write(name, STAND_IN)
-        for name in ("quickstart", "build/tools/bin/helm"):  # so that nothing is installed
+        for name in ("quickstart", "cmake/toolchain", "build/tools/bin/helm"):  # so that nothing is installed
             self.write(name, "#!/bin/sh\n")
         self.write("tests/time_limit.py", '#!/bin/sh\nshift\nexec "$@"\n')
         self.write("build/behavior", "")

@@ -71,7 +71,7 @@ class WithoutApt(SingleNode):
         compiler = self.write("bin/g++", f'''#!/bin/sh
             source=$({shutil.which("cat")})
             case $source in *"<uv.h>"*) exit 1 ;; esac
-            echo "$source" | PATH={os.defpath} g++ "$@"\n''')
+            echo "$source" | {shutil.which("g++")} "$@"\n''')
         Path(compiler).chmod(0o755)
         done = subprocess.run([ROOT / "quickstart"], env={"PATH": programs}, capture_output=True, text=True, timeout=60)
         self.assertEqual((done.returncode, done.stderr.splitlines()[1:]),

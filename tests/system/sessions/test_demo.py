@@ -34,7 +34,8 @@ class Quickstart(unittest.TestCase):
         for script in ("packaging/demo.bash", "packaging/demo_compare.bash"):
             shutil.copy(ROOT / script, root / script)
         (root / "cmake/packages.txt").touch()
-        (root / "cmake/build").symlink_to(shutil.which("true"))
+        for script in ("cmake/build", "cmake/toolchain"):
+            (root / script).symlink_to(shutil.which("true"))
         cls.addClassCleanup(cls.quickstart, "stop")
         cls.started = cls.quickstart()
         assert cls.started.returncode == 0, cls.started.stdout
