@@ -4,7 +4,7 @@ formats that client libraries understand."""
 import signal
 import unittest
 
-from cluster import Cluster
+from cluster import Cluster, wait_for
 from resp import Closed
 
 
@@ -17,6 +17,12 @@ def read_pushes(connection, last):
         except Closed:
             break
     return pushes
+
+
+def transfer(cluster, old, new):
+    with old.connect() as connection:
+        connection.ask("FAILOVER", "TO", "127.0.0.1", new.port)
+    wait_for(lambda: cluster.wait_leader() is new, "the new leader")
 
 
 class Maintenance(unittest.TestCase):
@@ -71,3 +77,40 @@ class Maintenance(unittest.TestCase):
             follower.signal(signal.SIGTERM)
             (moves,) = read_pushes(reader, b"MOVING")
             self.assertEqual(moves[3], b"127.0.0.1:%d" % cluster.wait_leader().port)
+
+    def test_a_client_that_does_not_move_is_closed(self):
+        """As a Sentinel client, ioredis 6 asks for notifications, ignores MOVING and waits for this close."""
+        with Cluster(options=["--cluster-enabled", "no"]) as cluster:
+            old = cluster.wait_leader()
+            named, unnamed = self.listen(old), self.listen(old, "moving-endpoint-type", "none")
+            reader, sentinel = self.listen(old), self.listen(old)
+            self.assertEqual(reader.ask("READONLY"), b"OK")
+            sentinel.ask("SUBSCRIBE", "+switch-master")
+            transfer(cluster, old, cluster.followers()[0])
+            for connection in (reader, sentinel):
+                read_pushes(connection, b"FAILED_OVER")
+            later = self.listen(old)
+            for connection in (named, unnamed):
+                pushes = read_pushes(connection, None)
+                self.assertEqual([push[0] for push in pushes], [b"FAILING_OVER", b"MOVING", b"FAILED_OVER"])
+            for connection in (reader, sentinel, later):
+                self.assertEqual(connection.ask("PING"), b"PONG")
+
+    def test_a_leader_without_a_successor_closes_its_clients(self):
+        with Cluster(options=["--cluster-enabled", "no"], short_timeout=True) as cluster:
+            connection = self.listen(cluster.wait_leader())
+            for follower in cluster.followers():
+                follower.kill()
+            self.assertEqual(read_pushes(connection, None), [])
+
+    def test_a_node_that_leads_again_keeps_its_clients(self):
+        with Cluster(options=["--cluster-enabled", "no"]) as cluster:
+            first = cluster.wait_leader()
+            stays = self.listen(first, "moving-endpoint-type", "none")
+            second = cluster.followers()[0]
+            transfer(cluster, first, second)
+            leaves = self.listen(second, "moving-endpoint-type", "none")
+            transfer(cluster, second, first)
+            read_pushes(leaves, None)  # its time ends later than that of `stays`
+            read_pushes(stays, b"FAILED_OVER")
+            self.assertEqual(stays.ask("SET", "k", "v"), b"OK")

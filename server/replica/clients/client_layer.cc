@@ -181,16 +181,17 @@ void ClientLayer::follow(bool led) {
   if (!led) return;
   pause_.unpause();
   if (redirects_.cluster_enabled()) return;
-  // Close each connection after its pending replies, which makes a plain or Sentinel client look for the master again.
-  // READONLY clients stay connected, and so do clients that will be told the new address: proxied clients, those that
-  // receive maintenance notifications, and those that subscribe to +switch-master.
+  // Maintenance gives the clients that receive notifications some time to move first.
   sessions_.for_each([&](Session& session) {
-    const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
-    const bool is_told = session.proxy.active || session.options.notices != Notices::kNone || asks_sentinel;
-    if (session.options.readonly || is_told) return;
-    closer_.dismiss(session);
-    closer_.close_after_replies(session);
+    if (session.options.notices == Notices::kNone) send_to_master(session);
   });
+}
+
+void ClientLayer::send_to_master(Session& session) {
+  const bool asks_sentinel = session.subscribed() && session.subscriptions->channels.contains("+switch-master");
+  if (session.options.readonly || session.proxy.active || asks_sentinel) return;
+  closer_.dismiss(session);
+  closer_.close_after_replies(session);
 }
 
 void ClientLayer::lead() {

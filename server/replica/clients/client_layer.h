@@ -105,6 +105,9 @@ class ClientLayer final : public GroupClients {
   // Called when this node's Raft role has changed and it is not the leader. `led` is true if it was the leader until
   // now.
   void follow(bool led);
+  // Closes the connection after its pending replies, which makes a plain or Sentinel client look for the master again.
+  // READONLY clients stay connected, and so do proxied clients and subscribers of +switch-master, which are told.
+  void send_to_master(Session& session);
   void lead();
   // Called when this node has been removed from its cluster.
   void leave();

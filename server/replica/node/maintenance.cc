@@ -43,11 +43,14 @@ void Maintenance::turn() {
   const std::uint64_t term = raft->term().value;
   const std::uint64_t leader = raft->leader().value;
   if (node_.group().raft_leads()) {
-    led_ = true;
+    leads_ = led_ = true;
+    deadlines_us_.clear();
     const bool handing_over = raft->transfer_target().value != 0;
     if (std::exchange(transferring_, handing_over) == handing_over) return;
     return handing_over ? begin(term) : end(term, leader);
   }
+  if (std::exchange(leads_, false)) set_deadlines();  // there may be no successor to name
+  close_overdue();
   const bool stopping = node_.phase() == Phase::kStopping;
   if (!stopping) moved_ = false;
   if (leader == 0) return;
@@ -55,6 +58,7 @@ void Maintenance::turn() {
     transferring_ = false;
     moved_ = true;
     end(term, leader);
+    set_deadlines();
   } else if (stopping && !std::exchange(moved_, true)) {
     move(term, leader);
   }
@@ -110,6 +114,24 @@ void Maintenance::move(std::uint64_t term, std::uint64_t leader) {
     push.integer(unnamed ? kMoved_s : kMovedTo_s);
     unnamed ? push.null() : push.bulk(address_of(*to, session, session.options.notices == Notices::kByHostname));
   });
+}
+
+// A client that moves needs only a new connection, so the others need not wait for all of kMovedTo_s.
+void Maintenance::set_deadlines() {
+  deadlines_us_.clear();
+  if (actions_.view().cluster_enabled) return;
+  node_.clients().sessions().for_each([&](const Session& session) {
+    if (session.options.notices == Notices::kNone) return;
+    const std::uint64_t time_us = session.options.notices == Notices::kUnnamed ? kMoved_s * 1'000'000 : kPatience_us;
+    deadlines_us_.emplace(node_.now().monotonic_us + time_us, session.id());
+  });
+}
+
+void Maintenance::close_overdue() {
+  while (!deadlines_us_.empty() && deadlines_us_.begin()->first <= node_.now().monotonic_us) {
+    Session* const session = node_.clients().sessions().find(deadlines_us_.extract(deadlines_us_.begin()).mapped());
+    if (session != nullptr && !session->closing) node_.clients().send_to_master(*session);
+  }
 }
 
 bool Maintenance::awaits_moves() const {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 
 #include "server/replica/session.h"
 
@@ -21,7 +22,8 @@ class Node;
 //     no                FAILING_OVER <n> <seconds> <shard>   MOVING <n> <seconds> <host:port>, FAILED_OVER <n> <shard>
 //     yes               SMIGRATING <n> <slots>               SMIGRATED <n> [[<from>, <to>, <slots>]]
 //
-// With cluster-enabled no, clients are not redirected, so a follower that shuts down also sends MOVING.
+// With cluster-enabled no, clients are not redirected, so a follower that shuts down also sends MOVING. Not
+// every client moves, so a former leader closes the connections that remain.
 class Maintenance {
  public:
   // Both arguments must outlive this object.
@@ -37,14 +39,18 @@ class Maintenance {
   void begin(std::uint64_t term);
   void end(std::uint64_t term, std::uint64_t leader);
   void move(std::uint64_t term, std::uint64_t leader);
+  void set_deadlines();
+  void close_overdue();
   void notify_clients(const std::function<void(const Session&, resp::Writer&)>& write);
 
   Node& node_;
   const local::Actions& actions_;
+  bool leads_ = false;         // in the previous turn
   bool led_ = false;           // this node was the leader, and no other leader has been known since
   bool transferring_ = false;  // clients were told that a leadership transfer has begun
   bool moved_ = false;         // this node is shutting down, and clients were told where to go
   std::uint64_t moving_until_us_ = 0;
+  std::multimap<std::uint64_t, SessionId> deadlines_us_;  // for the clients to leave; empty while this node leads
 };
 
 }  // namespace redraft::replica
