@@ -20,7 +20,7 @@ for (const name of ['{a}', '{b}', '{c}']) {
   await worker.close();
   await queue.pause();
   await queue.retryJobs();
-  assert.deepEqual(await queue.getJobCounts('paused', 'failed'), { paused: count / 2, failed: 0 });
+  assert.deepEqual(await queue.getJobCounts('waiting', 'failed'), { waiting: count / 2, failed: 0 });
   await queue.resume();
   assert.equal((await queue.clean(0, 0, 'completed')).length, count / 2);
   const [delayed] = await add(queue, { delay: 3600000 });

@@ -1,15 +1,17 @@
-// express-session with connect-redis, whose ioredis client finds the leader through Sentinel: a visit that was answered
-// is in the session of the next one, and no session is lost or mixed up.
-import RedisStore from 'connect-redis';
+// express-session with connect-redis, whose node-redis client finds the leader through Sentinel: a visit that was
+// answered is in the session of the next one, and no session is lost or mixed up.
+import { RedisStore } from 'connect-redis';
 import express from 'express';
 import session from 'express-session';
-import Redis from 'ioredis';
+import { createSentinel } from 'redis';
 import { afterTheKill, insist, jobs, nodes, pause, tellHalf } from './common.mjs';
 
-const client = new Redis({
-  sentinels: nodes, name: 'mymaster', sentinelRetryStrategy: () => 50, retryStrategy: () => 50, maxRetriesPerRequest: 2,
+const options = { socket: { reconnectStrategy: () => 50 }, maintNotifications: 'disabled' };
+const client = createSentinel({
+  name: 'mymaster', sentinelRootNodes: nodes, nodeClientOptions: options, sentinelClientOptions: options,
 });
 client.on('error', () => {});
+await client.connect();
 const store = new RedisStore({ client });
 const app = express();
 app.use(session({ store, secret: 'secret', resave: false, saveUninitialized: false, cookie: { maxAge: 3600_000 } }));
@@ -69,7 +71,7 @@ const visitors = Array.from({ length: 8 }, (_, i) => new Visitor(`visitor-${i}`)
 await Promise.all(visitors.map(async (visitor) => {
   while (answered < jobs || visitor.visits === 0) await visitor.visit();
 }));
-await afterTheKill(() => client.dbsize());
+await afterTheKill(() => client.dbSize());
 
 const all = (await insist(() => new Promise((resolve, reject) => {
   store.all((error, sessions) => (error ? reject(error) : resolve(sessions)));
