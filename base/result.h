@@ -1,9 +1,9 @@
 #pragma once
 
+#include <expected>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include "base/check.h"
 
@@ -39,41 +39,34 @@ struct Error {
   return {ErrorCode::kInvalid, std::string(message)};
 }
 
-// A value or the reason why there is none (C++20 has no std::expected). Access without a check ends the process.
+// A value or the reason why there is none. Unlike with a bare std::expected, access without a check ends the process.
 template <class T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::move(value)) {}      // NOLINT: a result is made by returning either
-  Result(Error error) : state_(std::move(error)) {}  // NOLINT
+  Result(T value) : state_(std::in_place, std::move(value)) {}      // NOLINT: a result is made by returning either
+  Result(Error error) : state_(std::unexpect, std::move(error)) {}  // NOLINT
 
-  [[nodiscard]] bool ok() const { return std::holds_alternative<T>(state_); }
+  [[nodiscard]] bool ok() const { return state_.has_value(); }
   explicit operator bool() const { return ok(); }
 
-  [[nodiscard]] T& value() & {
-    ensure(ok(), "a result is read only when it is one");
-    return std::get<T>(state_);
+  template <class Self>
+  [[nodiscard]] auto&& value(this Self&& self) {
+    ensure(self.ok(), "a result is read only when it is one");
+    return *std::forward<Self>(self).state_;
   }
-  [[nodiscard]] const T& value() const& {
-    ensure(ok(), "a result is read only when it is one");
-    return std::get<T>(state_);
+  template <class Self>
+  auto&& operator*(this Self&& self) {
+    return std::forward<Self>(self).value();
   }
-  [[nodiscard]] T&& value() && {
-    ensure(ok(), "a result is read only when it is one");
-    return std::get<T>(std::move(state_));
-  }
-  T& operator*() & { return value(); }
-  const T& operator*() const& { return value(); }
-  T&& operator*() && { return std::move(*this).value(); }
-  T* operator->() { return &value(); }
-  const T* operator->() const { return &value(); }
+  auto* operator->(this auto&& self) { return &self.value(); }
 
   [[nodiscard]] const Error& error() const {
     ensure(!ok(), "an error is read only when there is one");
-    return std::get<Error>(state_);
+    return state_.error();
   }
 
  private:
-  std::variant<T, Error> state_;
+  std::expected<T, Error> state_;
 };
 
 struct Done {};

@@ -39,7 +39,7 @@ struct Subject {
 
   static Result<Subject> parse(const std::string& text) {
     const auto is_allowed = [](unsigned char c) {
-      return std::isalnum(c) != 0 || std::string_view("-_.:*").find(c) != std::string_view::npos;
+      return std::isalnum(c) != 0 || std::string_view("-_.:*").contains(c);
     };
     Subject subject;
     std::istringstream names(text + ",");
@@ -50,8 +50,7 @@ struct Subject {
       in6_addr unused{};
       const bool is_address =
           inet_pton(AF_INET, name.c_str(), &unused) == 1 || inet_pton(AF_INET6, name.c_str(), &unused) == 1;
-      if (!is_address && name.find(':') != std::string::npos)
-        return refusal(fmt::format("'{}' must not have a port", name));
+      if (!is_address && name.contains(':')) return refusal(fmt::format("'{}' must not have a port", name));
       subject.alternative_names +=
           fmt::format("{}{}:{}", subject.name.empty() ? "" : ",", is_address ? "IP" : "DNS", name);
       if (subject.name.empty()) subject.name = name;

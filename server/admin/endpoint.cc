@@ -102,7 +102,7 @@ Result<Endpoint> endpoint_of_node(const Arguments& arguments) {
 Result<Endpoint> endpoint_of_source(const Arguments& arguments, std::string_view text) {
   Endpoint endpoint;
   if (const char* password = std::getenv("REDRAFT_SOURCE_AUTH")) endpoint.login.password = password;
-  const bool is_url = text.find("://") != std::string_view::npos;
+  const bool is_url = text.contains("://");
   const Result<bool> uses_tls = read_url(is_url ? std::string(text) : "redis://" + std::string(text), endpoint);
   if (!uses_tls) return uses_tls.error();
   return complete(std::move(endpoint), arguments, *uses_tls);

@@ -31,12 +31,12 @@ struct Machine {
 
   static Result<Machine> parse(const std::string& text) {
     const bool is_ipv6 = !text.starts_with('[') && std::ranges::count(text, ':') > 1;
-    const bool has_port = !is_ipv6 && !text.ends_with(']') && text.find(':') != std::string::npos;
+    const bool has_port = !is_ipv6 && !text.ends_with(']') && text.contains(':');
     const auto address = replica::parse_join(has_port ? text : fmt::format("{}:{}", text, kUsualPort));
     const auto is_allowed = [](unsigned char c) {
       return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.' || c == ':';
     };
-    if (!address || text.find('@') != std::string::npos || !std::ranges::all_of(address->host, is_allowed) ||
+    if (!address || text.contains('@') || !std::ranges::all_of(address->host, is_allowed) ||
         address->host.starts_with('.') || address->host == "0.0.0.0" || address->host == "::") {
       return refusal(fmt::format("'{}' is not a machine's HOST, or HOST:PORT with a port up to 55535", text));
     }
@@ -44,7 +44,7 @@ struct Machine {
   }
 
   [[nodiscard]] std::string address() const {
-    return host.find(':') == std::string::npos ? fmt::format("{}:{}", host, port) : fmt::format("[{}]:{}", host, port);
+    return host.contains(':') ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
   }
   [[nodiscard]] std::string folder() const { return port == kUsualPort ? host : fmt::format("{}-{}", host, port); }
   [[nodiscard]] bool shares_a_port_with(const Machine& other) const {

@@ -48,7 +48,7 @@ struct LogFilter {
     if (line.time_ms < from_ms || line.time_ms > to_ms || line.remark == "(clock)" || line.remark == "(fragment)") {
       return false;
     }
-    if (line.remark.find("unreadable") != std::string::npos) return true;  // it may have matched
+    if (line.remark.contains("unreadable")) return true;  // it may have matched
     const auto is_its_name = [&](const std::string& name) {
       const std::string own = commands::lowercase(line.words.empty() ? "" : line.words.front());
       return own == name || own.starts_with(name + "|");  // as in "config|set"

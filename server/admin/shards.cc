@@ -57,7 +57,7 @@ Result<std::vector<client::ShardRoute>> ask_for_routes(Cluster& contact) {
     int field = 0;
     for (std::string word; words >> word; ++field) {
       if (field == 0) route.names.push_back(word);
-      const auto slots = tools::parse_slot_ranges(word.find('-') == std::string::npos ? word + "-" + word : word);
+      const auto slots = tools::parse_slot_ranges(word.contains('-') ? word : word + "-" + word);
       if (slots && field >= kFieldsBeforeSlots) route.slots.add(*slots);
     }
   }

@@ -15,7 +15,7 @@ struct TlsParty {
 
   [[nodiscard]] bool distrusts(std::string_view ca) const {
     const std::string_view trusted = trust->part("trusted_cas");
-    return !trusted.empty() && trusted.find(ca) == std::string_view::npos;
+    return !trusted.empty() && !trusted.contains(ca);
   }
   [[nodiscard]] bool refuses(const TlsParty& other) const {
     const bool dials = !trust->part("client_ca").empty();

@@ -75,7 +75,6 @@ std::uint64_t count_after_nack(const NackOptions& options, std::uint64_t count) 
   if (options.count) return static_cast<std::uint64_t>(*options.count);
   if (options.mode == NackOptions::Mode::kFatal) return kInt64Max;
   if (options.mode == NackOptions::Mode::kFail) return count;
-  // Signed, because clang 14 miscompiles an unsigned saturating subtraction with the flags of cmake/sanitizers.cmake.
   return static_cast<std::uint64_t>(std::max<std::int64_t>(static_cast<std::int64_t>(count - 1), 0));
 }
 

@@ -74,7 +74,7 @@ std::vector<Problem> Proxy::problems() const {
   if (const std::string_view detour = report.part("detour"); !detour.empty() && error.empty()) {
     add(kWarning, std::string(detour),
         "Its clients are served. Check the network path from the proxy to that leader's client port.");
-  } else if (!unreachable.empty() && error.find(unreachable) == std::string_view::npos) {
+  } else if (!unreachable.empty() && !error.contains(unreachable)) {
     const double others = report.part_number("unreachable_nodes") - 1;
     add(kWarning,
         fmt::format("cannot reach the node at {}{}: {}", unreachable,

@@ -61,7 +61,7 @@ namespace redraft::json {
 
 // Returns whether the letter after a backslash is an escape that canonical text has.
 [[nodiscard]] inline bool is_canonical_escape(char c) {
-  return std::string_view("\"\\bfnrt").find(c) != std::string_view::npos;
+  return std::string_view("\"\\bfnrt").contains(c);
 }
 
 // Returns true if an unsigned decimal with a point and no exponent is certain to be canonical. A double tells all

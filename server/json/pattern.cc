@@ -25,7 +25,7 @@ int stable_range(std::uint32_t code) {
 
 // Requires valid UTF-8.
 bool has_stable_case(std::string_view text) {
-  if (text.find("\\x{") != std::string_view::npos) return false;
+  if (text.contains("\\x{")) return false;
   int previous = 0;
   bool after_hyphen = false;
   while (!text.empty()) {
@@ -62,7 +62,7 @@ std::pair<std::size_t, std::size_t> repetition(std::string_view text) {
 // Bounds the size of the compiled program from the text alone, so that it is the same for both engines.
 Result<std::size_t> weigh(std::string_view text) {
   for (std::size_t at = text.find('\\'); at < text.size() - 1; at = text.find('\\', at + 2)) {
-    if (std::string_view("pPCQ").find(text[at + 1]) != std::string_view::npos) {
+    if (std::string_view("pPCQ").contains(text[at + 1])) {
       return unsupported_pattern(std::string(text.substr(at, 2)).append(" is not supported"));
     }
   }
@@ -85,7 +85,7 @@ Result<std::size_t> weigh(std::string_view text) {
       if (rest.substr(2).starts_with('<') || rest.substr(2).starts_with('P'))
         return unsupported_pattern("groups cannot have names");
       const std::string_view flags = rest.substr(2, rest.find_first_of(":)") - 2);
-      if (flags.find('i') != std::string_view::npos && !has_stable_case(text)) {
+      if (flags.contains('i') && !has_stable_case(text)) {
         return unsupported_pattern("(?i) supports only common Latin, Greek and Cyrillic letters");
       }
       if (rest.substr(2 + flags.size()).starts_with(')')) {  // a repetition after it applies to what came before

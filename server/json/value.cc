@@ -183,7 +183,7 @@ std::string_view Value::token(const Budget* budget) const {
 namespace {
 
 std::string_view unescaped(std::string_view escaped, std::string& scratch, const Budget* budget) {
-  if (escaped.find('\\') == std::string_view::npos) return escaped;
+  if (!escaped.contains('\\')) return escaped;
   scratch.clear();
   unescape(escaped, scratch, budget);
   return scratch;

@@ -27,7 +27,7 @@ inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
 inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
 [[nodiscard]] inline bool has_proxy_id(std::string_view text) {
-  return text.find(kProxyIdTag) != std::string_view::npos;
+  return text.contains(kProxyIdTag);
 }
 
 }  // namespace redraft::protocol

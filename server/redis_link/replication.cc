@@ -309,7 +309,7 @@ Status Replication::log_batch(const std::string& to) {
     if (replies && !std::exchange(warned, true)) {
       say::warning("REPLICAOF: cannot commit the commands from {}, retrying: {}", source_name(), first_error(*replies));
     }
-    const bool lacks_memory = replies && first_error(*replies).find("OOM ") != std::string::npos;
+    const bool lacks_memory = replies && first_error(*replies).contains("OOM ");
     if (!pause(-1, lacks_memory ? std::chrono::seconds(1) : kShortPause)) return interrupted();
     const Result<std::string> logged_now = query_position();
     if (!logged_now) return logged_now.error();

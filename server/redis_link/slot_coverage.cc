@@ -71,8 +71,7 @@ std::vector<ListedMaster> read_masters(const std::string& path) {
 // redis-cli puts the node's id into the name of its dump. A dump that was renamed is recognized by its keys.
 bool is_dump_of(const KeyCensus& input, const ListedMaster& master) {
   const std::string file = std::filesystem::path(input.path).filename();
-  if (std::ranges::any_of(master.names, [&](const std::string& id) { return file.find(id) != std::string::npos; }))
-    return true;
+  if (std::ranges::any_of(master.names, [&](const std::string& id) { return file.contains(id); })) return true;
   const auto own =
       std::ranges::count_if(input.slots, [&](const auto& one) { return master.slots.contains(one.first); });
   return 2 * static_cast<std::size_t>(own) > input.slots.size();

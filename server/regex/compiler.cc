@@ -73,7 +73,7 @@ class Compiler {
 
   Flags& flags() { return groups_.back().flags; }
   [[nodiscard]] bool next_is_in(std::string_view characters) const {
-    return !rest_.empty() && characters.find(rest_.front()) != std::string_view::npos;
+    return !rest_.empty() && characters.contains(rest_.front());
   }
   bool take(std::string_view prefix) {
     if (!rest_.starts_with(prefix)) return false;

@@ -30,7 +30,7 @@ int bit_bnot(lua_State* lua) {
   return answer(lua, ~bits_of(lua, 1));
 }
 int bit_bswap(lua_State* lua) {
-  return answer(lua, __builtin_bswap32(bits_of(lua, 1)));
+  return answer(lua, std::byteswap(bits_of(lua, 1)));
 }
 
 template <class Operation>

@@ -72,7 +72,7 @@ bool replace_argument(lua_State* lua, int index, std::string_view specification)
   const char conversion = specification.back();
   if (conversion == 's' || conversion == 'q' || lua_isnumber(lua, index) == 0) return false;
   const double number = lua_tonumber(lua, index);
-  const bool is_unsigned = std::string_view("ouxX").find(conversion) != std::string_view::npos;
+  const bool is_unsigned = std::string_view("ouxX").contains(conversion);
   if (is_unsigned && !(number >= 0 && number < 2 * kTwoToThe63)) {
     const std::string format = std::string(specification.substr(0, specification.size() - 1)) + "ll" + conversion;
     std::array<char, 128> text{};

@@ -1,4 +1,5 @@
 #include <string>
+#include <utility>
 
 #include <lua5.1/lua.hpp>
 
@@ -149,7 +150,7 @@ void push_error(lua_State* lua, std::string_view error) {
 void raise_error(lua_State* lua, std::string_view error) {
   push_error(lua, error);
   lua_error(lua);
-  __builtin_unreachable();
+  std::unreachable();
 }
 
 }  // namespace redraft::scripting

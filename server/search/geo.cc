@@ -27,7 +27,7 @@ std::uint64_t key_in_band(std::uint64_t band, double longitude) {
 std::optional<GeoPoint> GeoPoint::parse(std::string_view text) {
   if (text.size() > 128) return std::nullopt;
   text = trim_spaces(text);
-  const std::size_t split = text.find(text.find(',') == std::string_view::npos ? ' ' : ',');
+  const std::size_t split = text.find(text.contains(',') ? ',' : ' ');
   if (split == std::string_view::npos) return std::nullopt;
   const std::optional<double> longitude = parse_number(trim_spaces(text.substr(0, split)));
   const std::optional<double> latitude = parse_number(trim_spaces(text.substr(split + 1)));

@@ -89,7 +89,7 @@ bool fits_at(std::string_view word, std::size_t at, std::string_view pattern) {
   if (at > word.size() || pattern.size() > word.size() - at) return false;
   return std::ranges::equal(pattern, word.substr(at, pattern.size()), [](char wanted, char found) {
     if (wanted != 'V' && wanted != 'C' && wanted != '.') return wanted == found;
-    const bool is_vowel = std::string_view("aeiouy").find(found) != std::string_view::npos;
+    const bool is_vowel = std::string_view("aeiouy").contains(found);
     return found != '^' && found != '$' && (wanted == '.' || is_vowel == (wanted == 'V'));
   });
 }
@@ -108,7 +108,7 @@ bool any_fits(std::string_view word, std::size_t at, std::string_view alternativ
 
 std::string double_metaphone(std::string_view word) {
   const std::string text = std::string("^").append(word.substr(0, kSoundedBytesMax)).append("$");
-  const bool is_slavic = text.find_first_of("wk") != std::string::npos || text.find("cz") != std::string::npos;
+  const bool is_slavic = text.find_first_of("wk") != std::string::npos || text.contains("cz");
   const std::array<bool, 4> has_origin = {true, word.starts_with("sch"), word.starts_with("mc"), !is_slavic};
   const auto first_letter = [](const SoundRule& rule) { return rule.letters[0]; };
   std::string code;

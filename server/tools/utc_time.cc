@@ -12,7 +12,7 @@ class TimeScanner {
 
   // Consumes the next character if it is one of `choices`.
   bool accept(std::string_view choices) {
-    if (rest_.empty() || choices.find(rest_.front()) == std::string_view::npos) return false;
+    if (rest_.empty() || !choices.contains(rest_.front())) return false;
     rest_.remove_prefix(1);
     return true;
   }

@@ -132,7 +132,7 @@ double without_tag_bits(double value) {
 }  // namespace
 
 std::optional<double> as_array_double(std::string_view text) {
-  if (text.size() > resp::kDoubleTextMax || text.find('.') == std::string_view::npos) return std::nullopt;
+  if (text.size() > resp::kDoubleTextMax || !text.contains('.')) return std::nullopt;
   const std::optional<double> parsed = resp::parse_double(text);
   if (!parsed) return std::nullopt;
   const double stored = without_tag_bits(*parsed);

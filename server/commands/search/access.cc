@@ -17,7 +17,7 @@ bool ends_with_wildcard(std::string_view pattern) {
   const std::size_t open = pattern.rfind('[');
   if (open == std::string_view::npos) return true;
   // A bracket that is escaped, or that ends a range, does not close the class.
-  if (pattern.find('\\') != std::string_view::npos || pattern.find("-]") != std::string_view::npos) return false;
+  if (pattern.contains('\\') || pattern.contains("-]")) return false;
   return pattern.find(']', open + 3) != std::string_view::npos;
 }
 

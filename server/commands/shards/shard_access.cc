@@ -12,9 +12,8 @@ namespace redraft::commands {
 bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments) {
   if (command.find_keys == nullptr) return false;
   if (is_script_call(command)) return true;
-  return command.has(kReadsKeysByPattern) && std::ranges::any_of(arguments.subspan(2), [](std::string_view word) {
-           return word.find('*') != std::string_view::npos;
-         });
+  return command.has(kReadsKeysByPattern) &&
+         std::ranges::any_of(arguments.subspan(2), [](std::string_view word) { return word.contains('*'); });
 }
 
 Reach debug_reach(std::span<const std::string_view> arguments) {

@@ -70,7 +70,7 @@ void add(const ASN1_STRING* value, std::vector<std::string>& into) {
   if (size < 0) return;
   std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
   OPENSSL_free(utf8);
-  if (!text.empty() && text.find('\0') == std::string::npos) into.push_back(std::move(text));
+  if (!text.empty() && !text.contains('\0')) into.push_back(std::move(text));
 }
 
 void add_common_name(const X509* certificate, std::vector<std::string>& into) {

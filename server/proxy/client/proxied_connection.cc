@@ -298,7 +298,7 @@ bool ProxiedConnection::begin_reply(char type) {
   if (queue_.empty() || stream_.settled > 0 || matcher_.incomplete() || type == protocol::kPositionType) return true;
   const commands::Command& command = *queue_.front().command;
   if (ReplyMatcher::splits(answered_, command)) stream_.scanner.split_next_array();
-  if (!asks_for_stream(command) || std::string_view("-|>*").find(type) != std::string_view::npos) return true;
+  if (!asks_for_stream(command) || std::string_view("-|>*").contains(type)) return true;
   ensure(queue_.size() == 1 && stream_.ahead == 0, "nothing is sent after SYNC until the node has accepted it");
   stream_.output.append(requests_.unsent());
   requests_ = {};

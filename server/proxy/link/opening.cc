@@ -11,7 +11,7 @@ constexpr std::size_t kProofReplyMax = 4096;
 
 // OpenSSL's text does not say which side has refused. An alert always comes from the other one.
 std::string explain_tls_error(const std::string& error) {
-  const auto has = [&error](std::string_view word) { return error.find(word) != std::string::npos; };
+  const auto has = [&error](std::string_view word) { return error.contains(word); };
   if (!has("certificate") && !has("unknown ca")) return "TLS: " + error;
   return "TLS: " + error +
          (has("alert") ? ": the node refuses this proxy's certificate" : ": this proxy refuses the node's certificate");

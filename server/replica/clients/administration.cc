@@ -24,7 +24,7 @@ bool is_right(std::string_view rule) {
   constexpr auto kWords =
       std::to_array<std::string_view>({"on", "off", "nopass", "reset", "resetpass", "resetkeys", "resetchannels",
                                        "allkeys", "allchannels", "allcommands", "nocommands", "clearselectors"});
-  if (!rule.empty() && kMarks.find(rule.front()) != std::string_view::npos) return true;
+  if (!rule.empty() && kMarks.contains(rule.front())) return true;
   return std::ranges::any_of(kWords, [&](auto word) { return commands::equals_ignoring_case(rule, word); });
 }
 
@@ -51,7 +51,7 @@ void log_administration(Host& host, const Session& session, const commands::Comm
                         std::span<const std::string_view> arguments) {
   if (!command.is(commands::kAdmin) || !command.has(commands::kInServerLog)) return;
   std::vector<std::string_view> shown;
-  for (std::size_t i = command.name.find('|') == std::string_view::npos ? 1 : 2; i < arguments.size(); ++i) {
+  for (std::size_t i = command.name.contains('|') ? 2 : 1; i < arguments.size(); ++i) {
     shown.push_back(may_be_read(command, arguments, i) ? arguments[i] : "(redacted)");
   }
   std::string line =

@@ -263,7 +263,7 @@ void Events::notify_fields(std::string_view name, std::string_view key, std::uin
                   cause);
   }
   // A newline separates the key from the field, so a key that contains one would be ambiguous.
-  if (enabled("I") && key.find('\n') == std::string_view::npos) {
+  if (enabled("I") && !key.contains('\n')) {
     for (const std::string_view field : fields) {
       publish_event(fmt::format("__subkeyspaceitem@{}__:{}\n{}", db, key, field), name, cause);
       steps.step(key.size() + field.size());

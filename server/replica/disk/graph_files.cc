@@ -60,7 +60,7 @@ Status keep_graph_files(FileSystem& files, const std::string& directory, std::st
   const Result<std::vector<std::string>> present = files.list(folder);
   if (!present) return present.error();
   for (const std::string& name : *present) {
-    if (names.find(name) != std::string_view::npos) continue;
+    if (names.contains(name)) continue;
     if (Status removed = files.remove(folder + "/" + name); !removed) return removed;
   }
   return Done{};

@@ -51,7 +51,7 @@ std::optional<std::string_view> client_ip_of(const Session& session) {
 std::string distinct_letters(std::string_view letters) {
   std::string distinct;
   for (const char letter : letters) {
-    if (distinct.find(letter) == std::string::npos) distinct += letter;
+    if (!distinct.contains(letter)) distinct += letter;
   }
   return distinct;
 }

@@ -12,7 +12,7 @@ constexpr std::size_t kLoggedRefusalsMax = 64;
 }  // namespace
 
 std::string to_text(const PeerAddress& address) {
-  const bool v6 = address.host.find(':') != std::string::npos;
+  const bool v6 = address.host.contains(':');
   return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.peer_port);
 }
 

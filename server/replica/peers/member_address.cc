@@ -45,11 +45,11 @@ bool is_loopback_host(std::string_view host) {
 }
 
 bool is_hostname(std::string_view host) {
-  return host.find(':') == std::string_view::npos && host.find_first_not_of("0123456789.") != std::string_view::npos;
+  return !host.contains(':') && host.find_first_not_of("0123456789.") != std::string_view::npos;
 }
 
 std::string peer_port_hint(const MemberAddress& address, std::string_view reason) {
-  const auto says = [reason](std::string_view words) { return reason.find(words) != std::string_view::npos; };
+  const auto says = [reason](std::string_view words) { return reason.contains(words); };
   if (address.peer_port != address.port + kPeerPortOffset || !(says("connection refused") || says("no leader answers")))
     return {};
   return ". If that node has a peer-port, or " + std::to_string(address.port) +

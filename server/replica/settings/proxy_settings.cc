@@ -60,7 +60,7 @@ Status refuse_directives_of_nodes(const Settings& settings) {
 }
 
 bool is_host_of_node(std::string_view host) {
-  const bool is_ipv6 = host.find(':') != std::string_view::npos;
+  const bool is_ipv6 = host.contains(':');
   if (!is_ipv6) {
     return !host.empty() && std::ranges::all_of(host, [](unsigned char c) {
       return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';

@@ -53,8 +53,8 @@ Error fatal_error(std::string_view message, std::size_t line = 0, std::string_vi
   std::string report = "\n*** FATAL CONFIG FILE ERROR (Redis " + std::string(kRedisVersion) + ") ***\n";
   const std::string_view name = text.substr(0, text.find_first_of(kSpace));
   const Directive* const directive = find_directive(name);
-  const bool has_password = (directive != nullptr && directive->is(Directive::kSensitive)) ||
-                            (name == "user" && text.find('>') != std::string_view::npos);
+  const bool has_password =
+      (directive != nullptr && directive->is(Directive::kSensitive)) || (name == "user" && text.contains('>'));
   const std::string redacted = std::string(name) + " (redacted)";
   if (has_password) text = redacted;
   if (line != 0) {
@@ -184,11 +184,11 @@ Result<std::string> saved_text(std::string bytes) {
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   if (bytes.starts_with(kByteOrderMark)) bytes.erase(0, kByteOrderMark.size());
   const std::string_view start = std::string_view(bytes).substr(0, 2);
-  if (start == "\xFF\xFE" || start == "\xFE\xFF" || start.find('\0') != std::string_view::npos) {
+  if (start == "\xFF\xFE" || start == "\xFE\xFF" || start.contains('\0')) {
     return Error{ErrorCode::kInvalid, "it is saved as UTF-16 (\"Unicode\"): save it as UTF-8"};
   }
   // Line ends of old Macs: all of it would be one line, and perhaps a comment.
-  if (bytes.find('\n') == std::string::npos) std::ranges::replace(bytes, '\r', '\n');
+  if (!bytes.contains('\n')) std::ranges::replace(bytes, '\r', '\n');
   return bytes;
 }
 

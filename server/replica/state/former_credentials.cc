@@ -73,11 +73,11 @@ void FormerCredentials::save(store::Store& store) const {
 }
 
 bool FormerCredentials::had_password(std::string_view user, std::string_view hash) const {
-  return passwords_.find(former_line(user, hash)) != std::string::npos;
+  return passwords_.contains(former_line(user, hash));
 }
 
 bool FormerCredentials::had_rules(std::string_view user, std::string_view rules) const {
-  return rules_.find(former_line(user, rules)) != std::string::npos;
+  return rules_.contains(former_line(user, rules));
 }
 
 }  // namespace redraft::replica

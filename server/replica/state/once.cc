@@ -14,7 +14,7 @@ void repeat_reply(const store::IdempotencyTable::Answer& answer, resp::Writer& r
   // The first bytes of the reply types that are the same in RESP2 and RESP3.
   constexpr std::string_view kSimple = "+-:$";
   const bool kept = answer.reply && !answer.reply->empty();
-  if (kept && (!answer.resp3 || reply.resp3() || kSimple.find(answer.reply->front()) != std::string_view::npos)) {
+  if (kept && (!answer.resp3 || reply.resp3() || kSimple.contains(answer.reply->front()))) {
     return reply.raw(*answer.reply);
   }
   reply.error(store::IdempotencyTable::kReplyNotKept);

@@ -73,7 +73,7 @@ bool visit_pattern(std::string_view pattern, const Literal& literal, const Conve
       continue;
     }
     const auto take_one_of = [&](std::string_view bytes) {
-      return at + 1 < pattern.size() && bytes.find(pattern[at + 1]) != std::string_view::npos ? pattern[++at] : '\0';
+      return at + 1 < pattern.size() && bytes.contains(pattern[at + 1]) ? pattern[++at] : '\0';
     };
     const std::size_t begin = at;
     const char flag = take_one_of("-_0");

@@ -44,7 +44,7 @@ void ReplyRows::push(Row row) {
   budget_.hold(sizeof(Rendered));
   rendered.pairs = render(row, resp::Writer::Protocol::kResp2);
   rendered.resp2 = rendered.resp3 = arena_.copy(text_);
-  if (rendered.resp2.find("$-1\r\n") == std::string_view::npos) return;
+  if (!rendered.resp2.contains("$-1\r\n")) return;
   render(row, resp::Writer::Protocol::kResp3);
   rendered.resp3 = arena_.copy(text_);
 }

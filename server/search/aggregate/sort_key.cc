@@ -47,7 +47,7 @@ void append_sort_key(std::string& key, const Value& value, bool ascending) {
 }
 
 void append_position(std::string& key, std::uint64_t position) {
-  append_little(key, __builtin_bswap64(position));
+  append_little(key, std::byteswap(position));
 }
 
 }  // namespace redraft::search::aggregate

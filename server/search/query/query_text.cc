@@ -72,7 +72,7 @@ bool QueryText::find_operand() {
     const char c = peek();
     if (rest().starts_with("=>") || c == ')' || c == '|') return false;
     if (at_word() || at_parameter()) return true;
-    if (std::string_view("@(\"*%~{}[]:;").find(c) != std::string_view::npos) return true;
+    if (std::string_view("@(\"*%~{}[]:;").contains(c)) return true;
     // A hyphen inside a word and the sign of a number separate words, as they do in documents.
     const bool before_digit = peek(1) >= '0' && peek(1) <= '9';
     if (c == '-' && !before_digit && !(follows_word() && at_word(1))) return true;
@@ -147,7 +147,7 @@ std::string QueryText::take_name() {
 
 std::string_view QueryText::take_until(std::string_view stops) {
   std::size_t end = at_;
-  while (end < text_.size() && stops.find(text_[end]) == std::string_view::npos) end += text_[end] == '\\' ? 2u : 1u;
+  while (end < text_.size() && !stops.contains(text_[end])) end += text_[end] == '\\' ? 2u : 1u;
   return take(end - at_);
 }
 

@@ -4,7 +4,6 @@
 #include "server/search/vector/kernels.h"
 
 #if defined(__x86_64__)
-#include <cpuid.h>
 #include <immintrin.h>
 #elif defined(__aarch64__)
 #include <arm_neon.h>
@@ -91,12 +90,9 @@ REDRAFT_KERNEL auto load(const char* at) {
   } else if constexpr (kType == VectorType::kFloat64) {
     return Doubles(_mm512_load_pd(at));
   } else {
-    constexpr __mmask16 kAll = 0xffff;  // GCC 12 warns of an uninitialized register in the forms without a mask
     const __m256i narrow = _mm256_load_si256(reinterpret_cast<const __m256i*>(at));
-    if constexpr (kType == VectorType::kFloat16) return Floats(_mm512_maskz_cvtph_ps(kAll, narrow));
-    if constexpr (kType == VectorType::kBfloat16) {
-      return Floats(_mm512_maskz_slli_epi32(kAll, _mm512_maskz_cvtepu16_epi32(kAll, narrow), 16));
-    }
+    if constexpr (kType == VectorType::kFloat16) return Floats(_mm512_cvtph_ps(narrow));
+    if constexpr (kType == VectorType::kBfloat16) return Floats(_mm512_slli_epi32(_mm512_cvtepu16_epi32(narrow), 16));
     if constexpr (kType == VectorType::kInt8) return Shorts(_mm512_cvtepi8_epi16(narrow));
     if constexpr (kType == VectorType::kUint8) return Shorts(_mm512_cvtepu8_epi16(narrow));
   }
@@ -124,12 +120,6 @@ REDRAFT_KERNEL auto add_lanes(Register lanes) {
 #include "server/search/vector/kernel_loops.inc"
 #undef REDRAFT_KERNEL
 }  // namespace avx512
-
-// clang 14 does not know this feature in __builtin_cpu_supports.
-bool has_f16c() {
-  unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
-  return __get_cpuid(1, &eax, &ebx, &ecx, &edx) != 0 && (ecx & bit_F16C) != 0;
-}
 
 #elif defined(__aarch64__)
 
@@ -170,7 +160,7 @@ Ints4 multiply(int16x8_t left, int16x8_t right) {
 std::vector<Kernels> simd_kernels() {
   std::vector<Kernels> supported;
 #if defined(__x86_64__)
-  if (!__builtin_cpu_supports("avx2") || !has_f16c()) return supported;
+  if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("f16c")) return supported;
   supported.push_back({"avx2", avx2::select});
   if (__builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512bw")) {
     supported.push_back({"avx512", avx512::select});

@@ -125,7 +125,7 @@ class DrillNode {
 using KeyCounts = std::map<std::uint64_t, std::uint64_t>;  // by database
 
 Status add_key_counts(const std::string& metrics, KeyCounts& counts) {
-  if (metrics.find("\nredis_up 1\n") == std::string::npos) return refusal("The restored node does not answer");
+  if (!metrics.contains("\nredis_up 1\n")) return refusal("The restored node does not answer");
   constexpr std::string_view kPrefix = "redis_db_keys{db=\"db";
   std::istringstream lines(metrics);
   for (std::string line; std::getline(lines, line);) {

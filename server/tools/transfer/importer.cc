@@ -52,7 +52,7 @@ Status check_free_space(const std::vector<http::Info>& leaders, std::uint64_t by
 
 // Returns true for RediSearch's reply to an FT.CREATE or FT.ALTER that has run before, such as one that was resent.
 bool is_already_defined(const std::string& reply) {
-  return reply.find("Index already exists") != std::string::npos || reply.find("Duplicate field") != std::string::npos;
+  return reply.contains("Index already exists") || reply.contains("Duplicate field");
 }
 
 // An operator may make room while the import waits.
@@ -284,7 +284,7 @@ Status Importer::receive_replies(const Share& share) {
     if (!share.leader->connected()) break;
     if (!reply && !outcome) continue;
     if (!reply) request->refusal = reply.error().message;
-    request->exists = reply ? reply->integer == 1 : request->refusal.find("BUSYKEY") != std::string::npos;
+    request->exists = reply ? reply->integer == 1 : request->refusal.contains("BUSYKEY");
     --request->replies_missing;
   }
   return outcome;

@@ -150,7 +150,7 @@ std::pair<std::size_t, std::size_t> bucket_order(const std::pair<std::string, st
 
 std::string combine_info_values(std::string_view section, InfoRule rule, std::string_view total,
                                 std::string_view value) {
-  if (value.find('=') == std::string_view::npos) return combine_info_numbers(rule, total, value);
+  if (!value.contains('=')) return combine_info_numbers(rule, total, value);
   InfoValues parts(total, ',', '=');
   const InfoValues added(value, ',', '=');
   for (const auto& [name, number] : added.items()) {

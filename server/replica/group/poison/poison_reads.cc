@@ -166,9 +166,8 @@ void PoisonReads::set_trap(std::string_view word, CrashKind kind) {
 
 bool PoisonReads::is_trapped(Arguments arguments) const {
   const std::string_view word(record_->trap_word.data(), record_->trap_size);
-  return !word.empty() && std::ranges::any_of(arguments, [word](std::string_view argument) {
-    return argument.find(word) != std::string_view::npos;
-  });
+  return !word.empty() &&
+         std::ranges::any_of(arguments, [word](std::string_view argument) { return argument.contains(word); });
 }
 
 PoisonReads::SlicedRead PoisonReads::identify(commands::CommandId command, std::uint32_t db,

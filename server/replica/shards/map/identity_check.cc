@@ -116,7 +116,7 @@ bool IdentityCheck::replace_former_groups() {
 Peers::Relation IdentityCheck::relation_to(std::string_view group) const {
   using enum Peers::Relation;
   if (group.size() != 2 * group_id_.size()) return kUnrelated;
-  if (stored(kReplacedGroups).find(group) != std::string::npos) return kHasReplaced;
+  if (stored(kReplacedGroups).contains(group)) return kHasReplaced;
   if (stored(kGroupsToReplace).find(group) == std::string::npos || map_.state().several) return kUnrelated;
   return replaced_in_term_.value == 0 ? kAboutToReplace : kHasReplaced;
 }
