@@ -234,7 +234,7 @@ TEST(PeerNetwork, AKeepaliveSkipsALinkThatIsInTheMiddleOfAWrite) {
 TEST(PeerNetwork, KeepalivesFromAnotherThreadLeaveOtherFramesIntact) {
   tls::TestAuthority authority;
   authority.sign("node", {.common_name = "node"});
-  const auto context = std::move(tls::Context::read(authority.options("node"))).value();
+  const auto context = tls::Context::read(authority.options("node")).value();
   for (const bool encrypted : {false, true}) {
     Side a(1);
     Side b(2);
@@ -351,7 +351,7 @@ TEST(PeerNetwork, DialsNames) {
 TEST(PeerNetwork, SpeaksTlsWhereOneSideDemandsIt) {
   tls::TestAuthority authority;
   authority.sign("node", {.common_name = "node"});
-  const auto context = std::move(tls::Context::read(authority.options("node"))).value();
+  const auto context = tls::Context::read(authority.options("node")).value();
   enum Way : std::uint8_t { kPlain, kCan, kMust };
   struct Case {
     Way from;
@@ -388,7 +388,7 @@ TEST(PeerNetwork, SpeaksTlsWhereOneSideDemandsIt) {
 TEST(PeerNetwork, SurvivesAResetBeforeTheFirstTlsRecord) {
   tls::TestAuthority authority;
   authority.sign("node", {.common_name = "node"});
-  const auto context = std::move(tls::Context::read(authority.options("node"))).value();
+  const auto context = tls::Context::read(authority.options("node")).value();
   const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
   const std::uint16_t port = free_port();
   const auto address = parse_listen_address("127.0.0.1", port);
@@ -416,8 +416,8 @@ TEST(PeerNetwork, ACertificateOfAnotherAuthorityIsSaid) {
   tls::TestAuthority theirs;
   ours.sign("node", {.common_name = "node"});
   theirs.sign("node", {.common_name = "node"});
-  const auto our_context = std::move(tls::Context::read(ours.options("node"))).value();
-  const auto their_context = std::move(tls::Context::read(theirs.options("node"))).value();
+  const auto our_context = tls::Context::read(ours.options("node")).value();
+  const auto their_context = tls::Context::read(theirs.options("node")).value();
   Side a(1);
   Side b(2);
   a.encrypt(our_context.get(), true);
