@@ -11,6 +11,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
        AND (CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16 OR CMAKE_CROSSCOMPILING))
   set(gcc ${CMAKE_CXX_COMPILER})
+  # These can index the objects of link-time optimization.
+  set(CMAKE_AR ${CMAKE_CXX_COMPILER_AR})
+  set(CMAKE_RANLIB ${CMAKE_CXX_COMPILER_RANLIB})
 else()
   message(FATAL_ERROR "redraft needs GCC 16 or clang 22, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. "
                       "After an upgrade of the compiler, delete ${PROJECT_BINARY_DIR}.")

@@ -15,12 +15,14 @@ if(REDRAFT_PROFILE STREQUAL "generate")
 elseif(REDRAFT_PROFILE STREQUAL "use")
   # Without partial training, commands that the workload does not run would be optimized for size. The correction is for
   # counters that several threads have updated at once.
-  set(compile_options -fprofile-use -fprofile-partial-training -fprofile-correction -flto)
-  # The linker generates the code, so it needs the options of warnings.cmake that affect results too.
-  set(link_options -flto=auto -ffp-contract=off -fno-math-errno -fsigned-char)
+  set(compile_options -fprofile-use -fprofile-partial-training -fprofile-correction)
 else()
   message(FATAL_ERROR "REDRAFT_PROFILE must be empty, generate or use")
 endif()
+# Both builds need -flto, because it changes the control flow that a profile describes. The linker generates the code, so
+# it needs the options of warnings.cmake that affect results too.
+list(APPEND compile_options -flto -DREDRAFT_PROFILED)
+list(APPEND link_options -flto=auto -ffp-contract=off -fno-math-errno -fsigned-char)
 
 foreach(unit storage_unit store_unit commands state group_unit node_unit net_unit)
   target_compile_options(${unit} PRIVATE ${compile_options})

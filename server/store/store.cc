@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/flatten.h"
 #include "base/prefetch.h"
 #include "resp/number.h"
 
@@ -111,7 +112,7 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   return found;
 }
 
-[[gnu::flatten]] void Store::prefetch(std::span<const KeyName> names) const {
+REDRAFT_FLATTEN void Store::prefetch(std::span<const KeyName> names) const {
   names = names.first(std::min(names.size(), kPrefetchMax));
   std::array<TrieApproach, kPrefetchMax> searches;
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -146,7 +147,7 @@ Store::Place Store::place(std::uint32_t db, std::string_view name) const {
   take_steps(std::span(searches).first(names.size()));
 }
 
-[[gnu::flatten]] const Key* Store::find(std::uint32_t db, std::string_view name) const {
+REDRAFT_FLATTEN const Key* Store::find(std::uint32_t db, std::string_view name) const {
   const Place found = place(db, name);
   const Key* key = found && !expired(*found.key()) ? found.key() : nullptr;
   if (clock_.read_ms != 0) ++(key != nullptr ? read_hits_ : read_misses_);

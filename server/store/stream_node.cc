@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/check.h"
+#include "base/flatten.h"
 #include "base/varint.h"
 #include "server/store/listpack_size.h"
 #include "server/store/object.h"
@@ -85,7 +86,7 @@ void StreamNode::append(StreamId id, Fields fields) {
   ++count_;
 }
 
-[[gnu::flatten]] StreamNode::Place StreamNode::place_at(std::size_t offset) const {
+REDRAFT_FLATTEN StreamNode::Place StreamNode::place_at(std::size_t offset) const {
   std::string_view rest = std::string_view(bytes_).substr(offset);
   std::string_view entry = next_bytes(rest);
   const std::size_t end = bytes_.size() - rest.size();
@@ -97,7 +98,7 @@ void StreamNode::append(StreamId id, Fields fields) {
           .whole = static_cast<std::uint32_t>(offset)};
 }
 
-[[gnu::flatten]] void StreamNode::places(std::vector<Place>& places, StreamId last) const {
+REDRAFT_FLATTEN void StreamNode::places(std::vector<Place>& places, StreamId last) const {
   places.clear();
   places.reserve(count_);
   for (std::size_t offset = names_end_; offset < bytes_.size();) {
@@ -108,7 +109,7 @@ void StreamNode::append(StreamId id, Fields fields) {
   }
 }
 
-[[gnu::flatten]] bool StreamNode::contains(StreamId id) const {
+REDRAFT_FLATTEN bool StreamNode::contains(StreamId id) const {
   for (std::size_t offset = names_end_; offset < bytes_.size();) {
     const Place place = place_at(offset);
     if (place.id >= id) return place.id == id;

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <optional>
 
+#include "base/flatten.h"
 #include "resp/extended.h"
 #include "resp/number.h"
 #include "server/commands/arguments.h"
@@ -92,7 +93,7 @@ class ArrayAggregate {
 
 }  // namespace
 
-[[gnu::flatten]] void arop(Context& context) {
+REDRAFT_FLATTEN void arop(Context& context) {
   const std::optional<ArrayRange> range = array_range_arguments(context, 2);
   if (!range) return;
   const auto* const name =

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "base/flatten.h"
 #include "base/little_endian.h"
 #include "resp/number.h"
 #include "server/commands/rdb/signed_little.h"
@@ -102,7 +103,7 @@ bool ListpackReader::take(Element& element) {
   return true;
 }
 
-[[gnu::flatten]] bool ListpackReader::next(std::string_view& element, std::string& scratch) {
+REDRAFT_FLATTEN bool ListpackReader::next(std::string_view& element, std::string& scratch) {
   Element taken;
   if (!take(taken)) return false;
   if (taken.is_integer) {
@@ -127,7 +128,7 @@ bool ListpackReader::next_integer(std::int64_t& value) {
   return true;
 }
 
-[[gnu::flatten]] void ListpackWriter::add(std::string_view element) {
+REDRAFT_FLATTEN void ListpackWriter::add(std::string_view element) {
   if (element.size() <= resp::kIntegerTextMax) {
     if (const std::optional<std::int64_t> integer = resp::parse_int64(element)) return add_integer(*integer);
   }

@@ -4,6 +4,8 @@
 #include <array>
 #include <cstdint>
 
+#include "base/flatten.h"
+
 namespace redraft::rdb {
 namespace {
 
@@ -95,7 +97,7 @@ class Packer {
 
 }  // namespace
 
-[[gnu::flatten]] bool lzf_expand(std::string_view packed, std::size_t size, std::string& to,
+REDRAFT_FLATTEN bool lzf_expand(std::string_view packed, std::size_t size, std::string& to,
                                  store::Breather* breather) {
   if (size > packed.size() * kMatchMax) return false;
   const std::size_t begin = to.size();
@@ -127,7 +129,7 @@ class Packer {
   return to.size() - begin == size;
 }
 
-[[gnu::flatten]] bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to,
+REDRAFT_FLATTEN bool lzf_pack(std::string_view bytes, std::size_t size_max, std::string& to,
                                store::Breather* breather) {
   const std::size_t begin = to.size();
   if (bytes.size() < std::size_t{1} << 31 && Packer(bytes, size_max, to).run(Progress(breather))) return true;

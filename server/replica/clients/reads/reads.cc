@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/flatten.h"
 #include "base/out_of_memory.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/scripts.h"
@@ -103,7 +104,7 @@ Reads::Reads(const ClientServices& services, RunningCommand& running, Users& use
   session.pending.push_back(pending);
 }
 
-[[gnu::flatten]] void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
+REDRAFT_FLATTEN void Reads::add_simple(Session& session, const commands::Command& command, Arguments arguments) {
   if (session.tracking != nullptr) return add(session, command, arguments);
   output_.count(session, command);
   Pending pending{.kind = Pending::Kind::kRead,
@@ -469,7 +470,7 @@ void Reads::block(Session& session, Pending& head, commands::ReadWait wait) {
   if (session.half_closed) closer_.close_now(session);
 }
 
-[[gnu::flatten]] std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
+REDRAFT_FLATTEN std::size_t Reads::prefetch(std::span<const SessionId> sessions) {
   KeyGroup group;
   std::size_t seen = 0;
   std::size_t looked_at = 0;  // bounds the scan, since many reads have no key
