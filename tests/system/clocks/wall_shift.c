@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@ static _Atomic int64_t* shift_ms = &none;
 static int (*real_gettime)(clockid_t, struct timespec*);
 
 __attribute__((constructor)) static void open_shift(void) {
+  real_gettime = (int (*)(clockid_t, struct timespec*))dlsym(RTLD_NEXT, "clock_gettime");
   const char* path = getenv("WALL_SHIFT");
   const int file = path == NULL ? -1 : open(path, O_RDWR | O_CLOEXEC);
   if (file < 0) {
@@ -30,10 +32,8 @@ __attribute__((constructor)) static void open_shift(void) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec* time) {
-  if (real_gettime == NULL) {
-    real_gettime = (int (*)(clockid_t, struct timespec*))dlsym(RTLD_NEXT, "clock_gettime");
-  }
-  const int result = real_gettime(clock, time);
+  /* ASan's allocator reads the clock before the constructors run, and dlsym would enter that allocator again. */
+  const int result = real_gettime != NULL ? real_gettime(clock, time) : (int)syscall(SYS_clock_gettime, clock, time);
   if (clock == CLOCK_REALTIME) {
     const int64_t ns = time->tv_sec * kSecond_ns + time->tv_nsec + atomic_load(shift_ms) * 1000000;
     time->tv_sec = ns / kSecond_ns;
