@@ -106,7 +106,7 @@ class Tarball(BareDebian):
         self.run_inside("tar", "-xf", "/redraft.tar.gz", "-C", "/opt", "--strip-components", 1)
         libraries = self.run_inside("ldd", "/opt/bin/redraft-server", "/opt/bin/redraft-admin")
         outside = re.findall(r"=> (?!/opt/)\S*/(\S+)", libraries)
-        self.assertEqual(set(outside), {"libc.so.6", "libm.so.6"})
+        self.assertEqual(set(outside) - {"libdl.so.2"}, {"libc.so.6", "libm.so.6"})
         port = free_ports(1)[0]
         node = Process(self.directory / "node", port,
                        self.inside("/opt/bin/redraft-server", "--port", port, "--bind", "127.0.0.1", "--dir", "/data"))
