@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/store/breather.h"
 
 namespace redraft::commands {
 

@@ -7,6 +7,7 @@
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
 #include "server/replica/settings/settings.h"
+#include "server/replica/settings/settings_table.h"
 #include "server/replica/state/state_machine.h"
 
 namespace redraft::replica {

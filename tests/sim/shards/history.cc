@@ -4,6 +4,7 @@
 #include <bitset>
 #include <map>
 #include <unordered_set>
+#include <utility>
 
 #include "base/check.h"
 

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "raft/raft.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/stage.h"
 

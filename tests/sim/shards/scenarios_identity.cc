@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "raft/raft.h"
 #include "server/store/store.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/stage.h"

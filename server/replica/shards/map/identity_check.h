@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "server/replica/peers/mismatches.h"
+#include "server/replica/peers/peers.h"
 #include "server/replica/shards/map/map_gossip.h"
 #include "server/replica/shards/shard_map.h"
 
