@@ -3,7 +3,7 @@
 #     podman build -t redraft --build-arg REDRAFT_COMMIT="$(git rev-parse HEAD)" .
 #     podman run -p 6379:6379 -v redraft:/data redraft
 FROM debian:12 AS build
-# It fetches GCC and CMake (cmake/toolchain).
+# cmake/toolchain fetches GCC and CMake with micromamba.
 COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 ARG REDRAFT_COMMIT
 WORKDIR /redraft

@@ -19,8 +19,8 @@ elseif(REDRAFT_PROFILE STREQUAL "use")
 else()
   message(FATAL_ERROR "REDRAFT_PROFILE must be empty, generate or use")
 endif()
-# Both builds need -flto, because it changes the control flow that a profile describes. The linker generates the code, so
-# it needs the options of warnings.cmake that affect results too.
+# Both builds need -flto, because it changes the control flow that a profile describes. The linker generates the code,
+# so it needs the options of warnings.cmake that affect results too.
 list(APPEND compile_options -flto -DREDRAFT_PROFILED)
 list(APPEND link_options -flto=auto -ffp-contract=off -fno-math-errno -fsigned-char)
 

@@ -11,8 +11,8 @@ add_custom_target(programs ALL DEPENDS redraft-server redraft-admin ${generated}
 install(TARGETS redraft-server redraft-admin COMPONENT program)
 foreach(name libstdc++.so.6 libgcc_s.so.1)  # cmake/compiler.cmake
   install(FILES ${runtime_${name}} RENAME ${name} DESTINATION lib/redraft COMPONENT program)
-  install(CODE "execute_process(COMMAND ${CMAKE_STRIP} --strip-debug
-                \$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/redraft/${name} COMMAND_ERROR_IS_FATAL ANY)" COMPONENT program)
+  install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_STRIP} --strip-debug
+                \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/redraft/${name}\")" COMPONENT program)
 endforeach()
 install(FILES gcc-runtime DESTINATION ${docs}/libraries COMPONENT program)
 foreach(program redraft-admin redraft-server)

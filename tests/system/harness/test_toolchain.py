@@ -21,7 +21,7 @@ class Toolchain(unittest.TestCase):
         for folder in ("bin", "cmake"):
             (self.root / folder).mkdir()
         shutil.copy(ROOT / "cmake/toolchain", self.root / "cmake")
-        for name in ("bash", "chmod", "dirname", "ln", "mkdir", "sort", "touch"):
+        for name in ("bash", "chmod", "dirname", "ln", "mkdir", "sort", "tail", "touch"):
             (self.root / "bin" / name).symlink_to(shutil.which(name))
 
     def program(self, name, text):
@@ -56,6 +56,6 @@ class Toolchain(unittest.TestCase):
         self.assertEqual(len((self.root / "calls").read_text().splitlines()), 1)
 
     def test_a_failed_installation_is_repeated(self):
-        self.program("micromamba", f"{MICROMAMBA}exit 1")
+        self.program("micromamba", f"{MICROMAMBA}echo the cause; exit 1")
         for _ in range(2):
-            self.assertIn("installing CMake 4.4 failed", self.toolchain("cmake").stderr)
+            self.assertIn("installing CMake 4.4 failed: the cause", self.toolchain("cmake").stderr)
