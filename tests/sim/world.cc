@@ -328,7 +328,7 @@ void World::read_canary() {
   if (!run_until(kRestBound_us, [&done] { return done; })) break_off("the canary is silent");
 }
 
-// The log has the difference to wall time to within three seconds (docs/internals/decisions/0012-clock-lag.md).
+// An outage can begin before the offset has followed the wall clocks (docs/internals/decisions/0012-clock-lag.md).
 std::int64_t World::outage_gain_us() const {
   const bool agree = plan_.clock_jump_ms + plan_.all_clocks_ms == 0 && 2 * plan_.skew_max_ms <= 2'000;
   return agree ? static_cast<std::int64_t>(3'000 + 2 * plan_.skew_max_ms + 1'000) * 1'000 : kNever / 4;
@@ -337,7 +337,7 @@ std::int64_t World::outage_gain_us() const {
 // Once clocks are right, an absolute deadline is when its client means it (docs/internals/decisions/0012-clock-lag.md).
 void World::tell_wall_time() {
   constexpr std::int64_t kLife_ms = 20'000;
-  const auto bound_ms = static_cast<std::int64_t>(3'000 + plan_.skew_max_ms + 1'000);
+  const auto bound_ms = static_cast<std::int64_t>(plan_.skew_max_ms + 1'000);
   std::int64_t left_ms = 0;
   const auto is_meant = [&] { return std::abs(left_ms - kLife_ms) <= bound_ms; };
   for (int second = 0; second < 20 && !is_meant() && !broken_; ++second) {

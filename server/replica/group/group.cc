@@ -411,7 +411,11 @@ void Group::adapt_to_distance() {
 }
 
 void Group::peer_status(std::uint64_t node, const PeerStatus& status) {
-  clock_.peer_wall(node, status.wall_ms, now_);
+  if (raft() == nullptr || raft()->configuration().is_voter(raft::NodeId{node})) {
+    clock_.peer_wall(node, status.wall_ms, status.echo_us, now_);
+  } else {
+    clock_.forget_peer(node);
+  }
   if (!holds_term()) clock_.heard(status.clock_ms, now_);
   if (raft() == nullptr) return;
   memory_.data_limit().survey(raft()->configuration(), peers_);

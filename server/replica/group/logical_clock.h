@@ -27,9 +27,9 @@ class LogicalClock {
   // Returns this process's estimate of the leader's clock, or 0 if there is none. The estimate is never too high.
   [[nodiscard]] std::uint64_t known_ms(Time now) const { return known_us(now) / 1000; }
 
-  // Records a peer's wall clock. `now` is the time at which the value arrived.
-  void peer_wall(std::uint64_t node, std::uint64_t wall_ms, Time now);
-  void forget_peer(std::uint64_t node) { peer_offsets_ms_.erase(node); }
+  // Records a voter's wall clock, which it has read between this node's monotonic time `not_before_us` and `now`.
+  void peer_wall(std::uint64_t node, std::uint64_t wall_ms, std::uint64_t not_before_us, Time now);
+  void forget_peer(std::uint64_t node) { peer_offsets_.erase(node); }
 
   // Sets the offset (wall time minus this clock) that the log records.
   void set_wall_offset(std::int64_t offset_ms) { wall_offset_ms_ = offset_ms; }
@@ -47,9 +47,18 @@ class LogicalClock {
   [[nodiscard]] std::optional<std::int64_t> better_wall_offset(Time now, std::size_t voters);
 
  private:
+  // The bounds of a peer's wall clock minus this node's monotonic clock. Storing differences keeps values that arrived
+  // at different times comparable.
+  struct PeerOffset {
+    std::int64_t least_ms = 0;
+    std::int64_t most_ms = 0;
+  };
+
   [[nodiscard]] std::uint64_t known_us(Time now) const;
   // Returns the earliest of the wall clocks on which a majority agrees, or 0 if there is no such majority.
   [[nodiscard]] std::uint64_t agreed_wall_ms(Time now, std::size_t voters) const;
+  // Returns how far this node's wall clock is ahead of the voters' median, or nothing unless a majority is known.
+  [[nodiscard]] std::optional<std::int64_t> own_wall_error_ms(Time now, std::size_t voters) const;
 
   std::uint32_t drift_max_ppm_;
   std::uint64_t clock_us_ = 0;      // 0 if unknown
@@ -58,9 +67,8 @@ class LogicalClock {
   std::int64_t wall_offset_ms_ = 0;
   // The time at which a majority's wall clocks began to disagree with `wall_offset_ms_`; 0 if they agree.
   std::uint64_t off_since_us_ = 0;
-  // Each peer's wall clock minus this node's monotonic clock, in milliseconds. Storing differences keeps values that
-  // arrived at different times comparable.
-  std::map<std::uint64_t, std::int64_t> peer_offsets_ms_;
+  std::int64_t own_wall_error_ms_ = 0;  // as of the last `better_wall_offset`
+  std::map<std::uint64_t, PeerOffset> peer_offsets_;
 };
 
 }  // namespace redraft::replica

@@ -115,6 +115,27 @@ class WallClocks(unittest.TestCase):
             self.shift.set(0)
             self.check(cluster)
 
+    def test_a_small_correction_gives_no_lock_to_two_clients(self):
+        def lag_ms():
+            """Returns how much later than its PXAT a key expires. The least and the most differ by the round trip."""
+            with cluster.connect() as connection:
+                before = time.time_ns() // 1_000_000
+                connection.ask("SET", "lock", "x", "PXAT", before + 60_000)
+                left = connection.ask("PTTL", "lock")
+                return left - 60_000, left - 60_000 + time.time_ns() // 1_000_000 - before
+
+        def is_on_time():
+            least, most = lag_ms()
+            return least >= -100 and most <= 250
+        for seconds in (2.5, -2.5, 0.4):
+            self.shift.set(seconds)
+            with self.subTest(seconds), self.cluster() as cluster:
+                self.assertFalse(is_on_time())
+                self.shift.set(0)
+                wait_for(is_on_time, "expiry time that follows the correction", 30, 0.2)
+                cluster.hand_over()
+                wait_for(is_on_time, "right expiry time at the next leader")
+
     def test_bootstrapped_an_hour_ahead(self):
         self.shift.set(3600)
         with self.cluster() as cluster:
