@@ -12,19 +12,18 @@ import shlex
 import shutil
 import signal
 import subprocess
-import time
 import unittest
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import npm
 from cluster import ROOT, SERVER, Cluster, Process, RedisServer, free_ports, wait_for
 from manual import pages
 from manual.machines import PASSWORD, PackagedCluster
 from shards.sharded import Sharded
 
 LONG = bool(os.environ.get("REDRAFT_LONG"))
+AS_PRINTED = "test_as_printed.py runs it"
 # page: {a part of the recipe: why it is not run here}. The empty part stands for all recipes of the page.
 NOT_RUN = {
     "README.md": {
@@ -35,7 +34,7 @@ NOT_RUN = {
     },
     "backup.md": {
         **dict.fromkeys(("systemctl edit", "[Service]"), "a drop-in needs a running systemd"),
-        "D/shard-1": "uses fixed ports; disasters/archived.py runs the same commands",
+        "D/shard-1": AS_PRINTED,
     },
     "clients.md": {
         **dict.fromkeys(("mode tcp", "listen "), "libraries/test_haproxy.py runs it"),
@@ -50,9 +49,9 @@ NOT_RUN = {
     "connect.md": {
         **dict.fromkeys(("hello.", "Hello.java"), "test_examples.py runs it, with the library installed"),
         "redraft-admin status": "names a command",
-        "redraft-server proxy": "uses fixed ports; sessions/test_demo.py starts it with these options",
+        "redraft-server proxy": AS_PRINTED,
     },
-    "data-transfer.md": {"redis-cli --cluster backup": "needs a Redis Cluster"},
+    "data-transfer.md": {"redis-cli --cluster backup": "names a command"},
     "deploy.md": {
         **dict.fromkeys(("initial-cluster 1=", "initial-slots none", "bootstrap --nodes", "SET greeting"),
                         "needs machines without other settings; test_deploy_page.py runs it"),
@@ -64,7 +63,7 @@ NOT_RUN = {
     "info.md": {"raft_node1:": "sample output"},
     "install.md": {
         "./quickstart": "installs packages, builds, and uses fixed ports; packages/test_debian.py installs the package",
-        "--initial-cluster": "cluster.py starts the nodes of all other suites with this command line",
+        "--initial-cluster": AS_PRINTED,
         "cmake -B": "builds everything again; packages/test_install.py does that with --long",
         "podman ": "needs a container runtime; tests/kubernetes runs it",
     },
@@ -72,14 +71,13 @@ NOT_RUN = {
     "locks.md": {"$ examples/": "test_examples.py runs it"},
     "metrics.md": {"promtool check metrics": "http/test_http.py runs it"},
     "migrate.md": {
-        "redis-cli --cluster backup": "needs a Redis Cluster",
+        "redis-cli --cluster backup": AS_PRINTED,
         "dump.rdb.indexes": "import/test_modules.py runs it",
     },
     "monitoring.md": dict.fromkeys(("PROXY  ", "warning: The proxy"), "sample output"),
     "overview.md": {"./quickstart demo": "sessions/test_demo.py runs it"},
     "performance.md": {"redis-cli --pipe": "names a client", "bench/report": "takes minutes on an idle machine"},
-    "poison-commands.md": {"redis-cli --pipe": "names a client",
-                           "READ bomb": "tests/faults/test_poison_reads.py runs it"},
+    "poison-commands.md": {"redis-cli --pipe": "names a client", "READ bomb": AS_PRINTED},
     "proxy-protocol.md": {"": "an example exchange"},
     "queue.md": {
         **dict.fromkeys(("examples/job_queue.py", "kill -9", "./quickstart"), "test_queue_page.py runs it"),
@@ -88,13 +86,19 @@ NOT_RUN = {
     "recipes.md": {"$ examples/": "test_examples.py runs it"},
     "recovery.md": dict.fromkeys(("--nodes 10.0.", "$a bootstrap no", "-h 10.0.1.3 recover"),
                                  "needs shards; disasters/test_recovery_page.py runs it"),
+    "retries.md": dict.fromkeys(("$ id=", "def once", "async function once"), AS_PRINTED),
     "security.md": {
         "openssl rand": "does not involve redraft",
-        "cluster-secret-also": "admin/test_rotation.py runs it",
+        "cluster-secret-also": AS_PRINTED,
         "cryptsetup": "needs root and a block device",
         "gpg --encrypt": "needs GnuPG and a key; test_object_stores_and_restore sends a backup through a pipe",
     },
-    "shards.md": {"": "they start clusters of their own on fixed ports; the suite shards runs the same commands"},
+    "shards.md": {
+        **dict.fromkeys(("for port in", "for id in", "-p 7001 shard "), AS_PRINTED),
+        **dict.fromkeys(("shard add HOST", "--cluster add-node", "--cluster re"), "names a command"),
+        "shard check": "takes ten minutes; the suite shards runs it for seconds",
+        "./quickstart": "installs packages, builds, and uses fixed ports",
+    },
     "sizing.md": {"snapshot size": "a formula"},
     "standby.md": {"": "needs two regions; disasters/test_standby_page.py runs it"},
     "tls.md": {
@@ -551,22 +555,9 @@ class Recipes(unittest.TestCase):
         subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True, timeout=60,
                        stdout=subprocess.DEVNULL)
 
-    @runs("retries.md", "CLIENT ONCE 17", "XADD orders")
-    def test_idempotency_keys(self, once, streams):
-        once = re.sub(r"\d{13}", str(time.time_ns() // 1_000_000), once)
+    @runs("retries.md", "XADD orders")
+    def test_idempotency_keys_of_streams(self, recipe):
         with self.cluster.connect() as node:
-            def replies(recipe):
+            def replies():
                 return [node.ask(*shlex.split(line, comments=True)) for line in recipe.splitlines()]
-            for recipe in (once, streams):
-                self.assertEqual(replies(recipe), replies(recipe))
-
-    @runs("retries.md", "import time, uuid, redis", "async function once")
-    def test_retry_functions(self, python, javascript):
-        port, before = self.follower.proxy_port, self.ask("INCR", "visits")
-        exec(python.replace("port=7000", f"port={port}, password='{PASSWORD}'"), {})
-        npm.install()
-        program = ("import crypto from 'node:crypto'; import Redis from 'ioredis';\n"
-                   + javascript.replace("port: 7000", f"port: {port}, password: '{PASSWORD}'")
-                   + "\nawait once('incr', 'visits'); redis.disconnect();")
-        subprocess.run(["node", "--input-type=module", "-e", program], cwd=npm.DIRECTORY, check=True, timeout=60)
-        self.assertEqual(int(self.ask("GET", "visits")), before + 2)
+            self.assertEqual(replies(), replies())

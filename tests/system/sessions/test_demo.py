@@ -86,7 +86,7 @@ class Demo(Quickstart):
     def test_the_client_code_of_the_readme(self):
         code = pages.find("README.md", "import redis")
         output = subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60)
-        self.assertEqual(output.strip(), code.rpartition("# ")[2])
+        self.assertEqual(output.splitlines(), re.findall(r"(?m)^print.*# (.*)", code))
 
     def test_the_proxy_is_offered_first(self):
         self.assertRegex(self.started.stdout, r"Paste:\n  redis-cli -p 7000 .*\n  \./quickstart demo ")
