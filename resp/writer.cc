@@ -234,4 +234,13 @@ void Writer::insert(Deferred deferred, char type, std::size_t count) {
   if (admits(size)) out_->insert(deferred.offset_, header.data(), size);
 }
 
+void Writer::insert_bulk(Deferred deferred, std::string_view bytes) {
+  ensure(deferred.offset_ <= out_->size(), "a deferred string is written into the buffer it began in");
+  std::string encoded;
+  Writer(encoded, protocol_).bulk(bytes);
+  ++counts_.elements;
+  counts_.string_bytes += bytes.size();
+  if (admits(encoded.size())) out_->insert(deferred.offset_, encoded);
+}
+
 }  // namespace redraft::resp

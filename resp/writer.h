@@ -76,6 +76,8 @@ class Writer {
     resp3() ? insert(deferred, '%', pairs) : insert(deferred, '*', 2 * pairs);
   }
   void end_push(Deferred deferred, std::size_t count) { insert(deferred, resp3() ? '>' : '*', count); }
+  // Puts a bulk string before all that was written since `deferred`.
+  void insert_bulk(Deferred deferred, std::string_view bytes);
   // Forgets everything written since `defer()`, e.g. to answer an error instead. A large reply's memory is freed.
   void rollback(Deferred deferred);
 

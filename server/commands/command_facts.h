@@ -81,6 +81,7 @@ enum class Merge : std::uint8_t {
   kTimeSeries,     // arrays of samples, each of which begins with its time, oldest first
   kLatestByEvent,  // arrays with one sample for each event; the newest one counts
   kMemoryFields,   // maps, whose sizes are added, and whose ratios are computed from the sums
+  kScanPages,      // pages of SCAN; the merged page ends at the earliest of their cursors
 };
 
 // Which shards a command reaches.

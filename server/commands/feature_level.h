@@ -153,6 +153,7 @@ enum class Feature : std::uint8_t {
   kRenewedProofs = 7,      // A node proves its secrets again on an open link when they change.
   kRevocations = 7,        // CLIENT KILL revokes logins on all nodes (state/revocations.h). A login ticket names the
                            // last revocation before it, and depends on the proxy's secret.
+  kSmallCursors = 7,       // The SCAN commands honour COUNT, and their cursors are below 2^31 (store/scan_cursor.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

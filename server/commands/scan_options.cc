@@ -10,8 +10,7 @@ namespace redraft::commands {
 
 namespace {
 
-// One call does bounded work whatever COUNT says (redis-semantics, "Large keys and scans"): the client comes back with
-// the cursor.
+// The limit of CLUSTERSCAN, and of all scans without kSmallCursors.
 constexpr std::int64_t kCountMax = 10000;
 
 }  // namespace
@@ -44,7 +43,8 @@ std::optional<ScanOptions> parse_scan_options(Context& context, std::size_t firs
         answer_syntax_error(context);
         return std::nullopt;
       }
-      options.count = static_cast<std::size_t>(std::min(*count, kCountMax));
+      const bool is_honoured = context.has(Feature::kSmallCursors) && context.command->name != "clusterscan";
+      options.count = static_cast<std::size_t>(is_honoured ? *count : std::min(*count, kCountMax));
     } else if (has_value && option_is(context, i, "match")) {
       const std::string_view pattern = context.argument(++i);
       options.pattern.reset();

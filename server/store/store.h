@@ -188,9 +188,9 @@ class Store {
                      const std::function<void(const Key&)>& visit,
                      const std::function<bool(std::string_view)>& selects = {}) const;
   // As `scan` and `counts`, but the same on every node, whichever expired keys it has freed. Keys come sorted by slot
-  // and hash. The work is not bounded: both pass over any number of expired keys.
+  // and hash. Both pass over any number of expired keys. The low `zero_bits` bits of the returned cursor are 0.
   std::uint64_t scan_sorted(std::uint32_t db, std::uint64_t cursor, std::size_t count, Breather& breather,
-                            const std::function<void(const Key&)>& visit) const;
+                            const std::function<void(const Key&)>& visit, int zero_bits = 0) const;
   [[nodiscard]] std::uint64_t count_unexpired(std::uint32_t db, Breather& breather) const;
   void for_each_key(std::uint32_t db, Breather& breather, const std::function<void(const Key&)>& visit) const;
   // nullptr when it finds no live key in bounded work.

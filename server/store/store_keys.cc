@@ -70,7 +70,7 @@ std::uint64_t Store::scan(std::uint32_t db, std::uint64_t cursor, std::size_t co
 }
 
 std::uint64_t Store::scan_sorted(std::uint32_t db, std::uint64_t cursor, std::size_t count, Breather& breather,
-                                 const std::function<void(const Key&)>& visit) const {
+                                 const std::function<void(const Key&)>& visit, int zero_bits) const {
   const Database& database = *databases_[db];
   if (database.keys == 0) return 0;
   Steps steps(breather);
@@ -89,10 +89,11 @@ std::uint64_t Store::scan_sorted(std::uint32_t db, std::uint64_t cursor, std::si
     }
     std::ranges::sort(sorted, {}, [](const auto& one) { return std::pair(one.first, one.second->name()); });
     for (const auto& [place, key] : sorted) {
-      if (visited >= count && place != last) return place;  // a cursor cannot separate keys with the same one
+      const std::uint64_t rounded = place >> zero_bits << zero_bits;
+      if (visited >= count && rounded != last) return rounded;  // a cursor cannot separate keys with the same one
       visit(*key);
       ++visited;
-      last = place;
+      last = rounded;
     }
     if (leaf == nullptr) from = 0;
     if (from == 0) slot = database.next_used_slot(slot + 1);

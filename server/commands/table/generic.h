@@ -411,6 +411,7 @@ inline constexpr Record kGenericCommands[] = {
      .flags = kReadonly | kTouchesArbitraryKeys,
      .categories = kKeyspace,
      .handler = scan,
+     .merge = Merge::kScanPages,
      .reach = Reach::kKeyspace,
      .since = "2.8.0",
      .summary = "Iterates over the keys of the selected database with a cursor.",
@@ -418,8 +419,7 @@ inline constexpr Record kGenericCommands[] = {
      .tips = "nondeterministic_output request_policy:special response_policy:special",
      .arguments = "cursor:integer pattern?:pattern=MATCH count?:integer=COUNT type?:string=TYPE>6.0.0",
      .history = "6.0.0 `TYPE`.",
-     .differs = "One call does a bounded amount of work, regardless of COUNT. Cursors are below 2^53 and stay valid "
-                "after a failover."},
+     .differs = "Cursors are below 2^31, and stay valid after a failover."},
     {.id = CommandId{387},
      .name = "sort",
      .arity = -2,

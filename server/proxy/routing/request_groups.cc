@@ -115,7 +115,7 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   // The proxy implements CLIENT REPLY for all shards together, so their connections always get ON.
   const bool sets_replies = command.id == CommandId::kClientReply;
   std::string substitute = sets_replies ? ConnectionState::substitute(command, arguments) : std::string();
-  // In a transaction the proxy cannot turn replies off. The leader answers this unknown mode with an error.
+  // In a transaction the proxy cannot turn replies off. The leader refuses the transaction for this unknown mode.
   if (in_transaction_ && !substitute.empty()) substitute = resp::encode_request({"CLIENT", "REPLY", "NOT-IN-MULTI"});
   if (!sets_replies) substitute = replace_forgery(command, arguments);
   // A leader may already have the beginning of a long request.
@@ -187,7 +187,7 @@ void RequestGrouper::add_data_command(RequestGroup& group, Arguments arguments) 
   }
   if (command.id == CommandId::kScan && !in_transaction_) {
     group.target = Target::kSlot;
-    group.slot = store::ScanCursor::from(resp::parse_uint64(arguments[1]).value_or(0)).slot % store::kSlotCount;
+    group.slot = store::kKeyCursor.slot_of(resp::parse_uint64(arguments[1]).value_or(0)) % store::kSlotCount;
   }
   group.exclusive = group.exclusive || is_watch || positions_.empty();
   const bool is_simple = !is_script && !command.is(commands::kBlocking) && command.id != CommandId::kMigrate &&

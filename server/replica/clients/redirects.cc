@@ -96,7 +96,7 @@ void Redirects::redirect_to_slot(Session& session, std::uint32_t slot, resp::Wri
 
 bool Redirects::redirect_scan(Session& session, const Command& command, Arguments arguments) {
   if (command.id != commands::CommandId::kScan) return false;
-  const std::uint32_t slot = store::ScanCursor::from(resp::parse_uint64(arguments[1]).value_or(0)).slot;
+  const std::uint32_t slot = store::kKeyCursor.slot_of(resp::parse_uint64(arguments[1]).value_or(0));
   if (slot >= store::kSlotCount || group_.state().store()->shards().slots.serves(slot)) return false;
   write_misrouted(session, slot, session.writer());
   return true;

@@ -60,10 +60,10 @@ bool is_node_local(const Command& command) {
 }
 
 // Returns true if the nominal size of the command's reply is the same on every node.
-bool has_replicated_reply(const Command& command) {
+bool has_replicated_reply(const commands::Context& context, const Command& command) {
   if (command.where != commands::Where::kLeader || (command.categories & commands::kSearchCategory) != 0) return false;
   return command.range.first != 0 || command.find_keys != nullptr || command.is(commands::kWrite) ||
-         command.id == CommandId::kKeys;
+         command.id == CommandId::kKeys || (command.id == CommandId::kScan && context.has(Feature::kSmallCursors));
 }
 
 // Returns true if a transaction that has run the command can be discarded only by undoing it.
@@ -332,7 +332,7 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     if (is_surrounded) context.surroundings.leave_command(context);
     const std::string_view reply = std::string_view(context.reply.out()).substr(offset);
     if (!rehearses_) replies_.queued_ran(context, *command, arguments, reply);
-    if (checks_memory && has_replicated_reply(*command)) {
+    if (checks_memory && has_replicated_reply(context, *command)) {
       // Redis never refuses a command for lack of memory once EXEC has begun, so the others must not run without it.
       const std::uint64_t bytes = context.reply.nominal_size(start);
       const std::string error(shortage_in(*command, reply, bytes > memory_left));

@@ -76,8 +76,8 @@ class AllShards(unittest.TestCase):
         commands = (("GET", here), ("DBSIZE",), ("FLUSHDB",), ("SET", there, 1), ("KEYS", "*"), ("RANDOMKEY",))
         self.assertEqual(pipeline(self.proxied, transaction(*commands))[-1].plain(),
                          [b"value", 3, b"OK", b"OK", [there], there])
-        for commands in (transaction(("FLUSHALL",), ("RENAME", here, there)), transaction(("SCAN", 0)),
-                         transaction(("INFO",)), [("CLIENT", "ONCE", new_id()), ("FLUSHALL",)]):
+        for commands in (transaction(("FLUSHALL",), ("RENAME", here, there)), transaction(("INFO",)),
+                         [("CLIENT", "ONCE", new_id()), ("FLUSHALL",)]):
             self.assertRegex(pipeline(self.proxied, commands)[-1].value, b"^CROSSSLOT A command for all shards")
         self.assertEqual(self.sizes(), [1, 0, 0, 0])
 

@@ -48,8 +48,6 @@ ON_ONE_SHARD = {
         "what may replicate is no read", "scripts without memory", "SORT in scripts gives sets an order",
         "numbers as arguments", "read-only scripts and flags", "the first line of a script")
     | names("operators", "INFO counts the errors that a script catches"),
-    "SCAN ends at the first slot of another shard": names("generic", "KEYS does not show expired ones", "SCAN")
-    | names("streams", "keys and types"),
     "a transaction with a command for all shards": names("transactions", "FLUSHALL, RENAME and expiry inside MULTI"),
     "rights and memory between MULTI and EXEC": names("acl", "Rights that change between MULTI and EXEC")
     | names("maxmemory", "Transactions without memory"),

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "base/planted.h"
+#include "resp/number.h"
 #include "resp/reply_reader.h"
 #include "server/commands/letter_case.h"
 #include "server/commands/scripts.h"
@@ -15,6 +16,7 @@
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/state_machine.h"
 #include "server/search/registry.h"
+#include "server/store/scan_cursor.h"
 
 namespace redraft::replica {
 
@@ -35,7 +37,7 @@ ShardScope reach_of(const commands::Command& command, std::span<const std::strin
   }
   const bool uses_all = command.id == commands::CommandId::kInfo
                             ? is_general_info(command, arguments) || info_names_section(arguments, "keyspace")
-                            : command.reach == Reach::kKeyspace && command.id != commands::CommandId::kScan;
+                            : command.reach == Reach::kKeyspace;
   return uses_all ? ShardScope::kWholeShards : ShardScope::kOneShard;
 }
 
@@ -46,10 +48,29 @@ ShardScope reach_of_queued(std::string_view queued) {
   for (CommandHeader header; reader.next(header, arguments);) {
     const commands::Command* const command = commands::find_command(header.id);
     if (command == nullptr || header.number != 0) continue;
-    reach = std::max(
-        reach, command->id == commands::CommandId::kScan ? ShardScope::kWholeShards : reach_of(*command, arguments));
+    reach = std::max(reach, reach_of(*command, arguments));
   }
   return reach;
+}
+
+bool all_shards_have(Feature feature, const ShardNetwork& network) {
+  return std::ranges::all_of(network.shards(), [&](ShardId shard) { return has(feature, network.level_of(shard)); });
+}
+
+bool scan_leaves_shard(std::span<const std::string_view> arguments, const store::Store& store, std::uint32_t db) {
+  std::uint64_t count = 10;
+  for (std::size_t i = 2; i + 1 < arguments.size(); i += 2) {
+    if (commands::equals_ignoring_case(arguments[i], "count")) count = resp::parse_uint64(arguments[i + 1]).value_or(0);
+  }
+  auto place = store::ScanCursor::from(store::kKeyCursor.position_of(resp::parse_uint64(arguments[1]).value_or(0)));
+  for (std::uint64_t keys = 0; place.slot < store::kSlotCount && keys <= count; place = {place.slot + 1, 0}) {
+    if (!store.shards().slots.serves(place.slot)) return true;
+    // The hashes are spread evenly, so this estimates the keys that follow the cursor.
+    constexpr int kShift = store::CursorFormat::kZeroBits;
+    const std::uint64_t in_slot = store.count_keys_in_slot(db, place.slot);
+    keys += in_slot - (in_slot * (place.hash >> kShift) >> (store::ScanCursor::kHashBits - kShift));
+  }
+  return false;
 }
 
 bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {

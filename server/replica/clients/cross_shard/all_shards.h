@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "server/commands/command.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/shards/link/shard_network.h"
 #include "server/replica/state/shards/split_replies.h"
 #include "server/store/store.h"
@@ -24,8 +25,12 @@ enum class ShardScope : std::uint8_t {
 };
 
 [[nodiscard]] ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
-// Returns the widest reach of a transaction's queued commands. SCAN counts here, although alone it asks one shard.
+// Returns the widest reach of a transaction's queued commands.
 [[nodiscard]] ShardScope reach_of_queued(std::string_view queued);
+[[nodiscard]] bool all_shards_have(Feature feature, const ShardNetwork& network);
+// Returns true if a SCAN is going to reach a slot of another shard before it has visited COUNT keys.
+[[nodiscard]] bool scan_leaves_shard(std::span<const std::string_view> arguments, const store::Store& store,
+                                     std::uint32_t db);
 // Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
 [[nodiscard]] bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
                                  std::uint32_t db);

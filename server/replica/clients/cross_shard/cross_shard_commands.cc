@@ -33,7 +33,7 @@ constexpr std::uint64_t kKeysPatience_us = 10'000'000;  // KEYS can keep a large
 
 constexpr std::string_view kUnsplittableError =
     "CROSSSLOT A command for all shards cannot be combined with CLIENT ONCE, scripts, SORT, node-local commands or a "
-    "command that needs values of several shards, and SCAN and INFO cannot be part of a transaction";
+    "command that needs values of several shards, and INFO cannot be part of a transaction";
 constexpr std::string_view kSlotsInFluxError = "TRYAGAIN The shards did not agree on who serves which slot";
 constexpr std::string_view kTooLargeError =
     "CROSSSLOT The values that the command needs from other shards exceed cross-shard-max-bytes";
@@ -78,6 +78,10 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
 
 bool CrossShardCommands::means_all_shards(const Session& session, const Command& command, Arguments arguments) const {
   if (!state_.store()->shards().several || !group_.leading()) return false;
+  if (session.proxy.active && command.id == CommandId::kScan) {
+    return all_shards_have(Feature::kSmallCursors, protocol_.network()) &&
+           scan_leaves_shard(arguments, *state_.store(), session.db);
+  }
   if (session.proxy.active) return reach_of_request(session, command, arguments) != ShardScope::kOneShard;
   return commands::uses_all_keys(command) && drops_indexes(command, arguments, session.db) &&
          !search::index_names(*state_.store()).empty();
@@ -232,8 +236,9 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
     protocol_.remote_reads().ask_for_early_confirmation(requests, own_keys, session.db);
   }
   if (request.plan.form == Form::kQuery) begin_query(request, requests);
-  request.attempt = attempts_.begin(session.id(), std::move(requests),
-                                    command.id == CommandId::kKeys ? kKeysPatience_us : Attempts::kPatience_us);
+  const bool lists_keys = command.id == CommandId::kKeys || command.id == CommandId::kScan;
+  request.attempt =
+      attempts_.begin(session.id(), std::move(requests), lists_keys ? kKeysPatience_us : Attempts::kPatience_us);
   session.hold(Hold::kShards);
   return false;
 }

@@ -41,8 +41,11 @@ SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, 
   const auto owner_of = [&shards](std::string_view key) { return owner_of_slot(shards, store::slot_of(key)); };
   const auto is_current = [&](const auto& share) { return has(Feature::kMixedForm, network.level_of(share.first)); };
   // A flush at the main port deletes only this shard's keys. The other shards take part to drop the search indexes.
-  return {owner_of, shards.self, all.empty() || session.proxy.active ? all : std::vector{shards.self},
-          std::ranges::all_of(plan.shares, is_current)};
+  return {.owner_of = owner_of,
+          .home = shards.self,
+          .all = all.empty() || session.proxy.active ? all : std::vector{shards.self},
+          .has_mixed_form = std::ranges::all_of(plan.shares, is_current),
+          .merges_scans = !all.empty() && all_shards_have(Feature::kSmallCursors, network)};
 }
 
 // A read that uses whole values fetches them. The owners run the other reads themselves.

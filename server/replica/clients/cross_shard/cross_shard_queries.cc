@@ -54,7 +54,7 @@ void CrossShardCommands::begin_query(Request& request, Attempts::Requests& reque
                          return has(Feature::kConfirmedCounts, protocol_.network().level_of(one.first));
                        });
   for (auto& [shard, step] : requests) {
-    step.last = query.is_confirmed;
+    step.last = query.is_confirmed || request.command->id == commands::CommandId::kScan;  // passes over stuck locks
     step.keys = query.scripts;
   }
   if (!query.is_confirmed || !query.pauses) return;

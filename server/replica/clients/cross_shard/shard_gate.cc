@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "server/commands/feature_level.h"
+#include "server/replica/clients/cross_shard/all_shards.h"
 
 namespace redraft::replica {
 
@@ -89,6 +90,11 @@ ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
     held_.push_back(session.id());
   }
   return passage;
+}
+
+std::uint8_t ShardGate::level_for_scan() const {
+  if (all_shards_have(Feature::kSmallCursors, protocol_.network())) return state_.applied_level();
+  return std::min<std::uint8_t>(state_.applied_level(), first_level_with(Feature::kSmallCursors) - 1);
 }
 
 bool ShardGate::admits_run(Session& session) {

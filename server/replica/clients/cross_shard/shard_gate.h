@@ -52,6 +52,9 @@ class ShardGate {
   void release(const std::function<void(Session&)>& run_reads);
   [[nodiscard]] bool work_is_left() const { return any_waiting() && lock_changes_ != protocol_.lock_changes(); }
 
+  // Returns the feature level at which a proxied client's SCAN runs. Any shard may get its next cursor.
+  [[nodiscard]] std::uint8_t level_for_scan() const;
+
   // Returns true if no simple command of the session has to wait here now.
   [[nodiscard]] bool admits_run(Session& session);
 

@@ -81,9 +81,9 @@ SplitPlan SplitPlan::of_pieces(const commands::Command& command, std::span<const
 }
 
 bool SplitPlan::add(const commands::Command& command, Arguments arguments, const Layout& layout) {
-  // SORT checks permissions as it runs, which only the coordinator can do. SCAN has no shard.
+  // SORT checks permissions as it runs, which only the coordinator can do. SCAN needs all shards.
   if ((commands::is_script_call(command) && !layout.splits_scripts) || command.has(commands::kReadsKeysByPattern) ||
-      command.id == commands::CommandId::kScan)
+      (command.id == commands::CommandId::kScan && !layout.merges_scans))
     return false;
   replies_.sources.push_back({command.id});
   if (!layout.all.empty() && reach_of(command, arguments) != ShardScope::kOneShard) {

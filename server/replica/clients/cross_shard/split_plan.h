@@ -36,6 +36,7 @@ class SplitPlan {
     std::vector<store::ShardId> all = {};   // if not empty, these shards run the commands that mean all shards
     bool has_mixed_form = false;            // all of the request's shards have kMixedForm; only then are reads divided
     bool splits_scripts = false;            // a script with keys on one shard runs there (script_shares.h)
+    bool merges_scans = false;              // SCAN runs on the shards in `all`, which have kSmallCursors
 
     // Returns the shard that has all keys at these positions, or kSeveralShards.
     [[nodiscard]] store::ShardId single_owner(Arguments arguments, std::span<const std::uint32_t> positions) const;

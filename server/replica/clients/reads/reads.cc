@@ -324,6 +324,7 @@ commands::Context Reads::begin_execution(Session& session, const Pending& head, 
   context.may_block = false;
   context.memory_left = budget_.read_bytes();
   context.sees_all_shards = session.proxy.sharded;
+  if (context.sees_all_shards && head.command->id == commands::CommandId::kScan) context.level = gate_.level_for_scan();
   context.user = session.login.user_id;
   running_.caching = head.caching;
   state_.store()->access_clock().set_touching(!session.options.no_touch);

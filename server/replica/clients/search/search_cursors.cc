@@ -13,8 +13,8 @@ namespace redraft::replica {
 namespace {
 
 constexpr std::uint64_t kCursorCheck_us = 100'000;
-// Ids stay below 2^53, because JavaScript clients hold them as doubles.
-constexpr std::uint64_t kCursorNumbers = (std::uint64_t{1} << 53) / SearchCursors::kShardModulus - 1;
+// Ids stay below 2^31, because clients parse them as 32-bit integers.
+constexpr std::uint64_t kCursorIdEnd = std::uint64_t{1} << 31;
 
 }  // namespace
 
@@ -31,7 +31,8 @@ void SearchCursors::open(std::uint32_t user, commands::PreparedSearch search, st
   // The id is random, so that it does not name a cursor on another node or from before a restart.
   std::uint64_t id = 0;
   while (id == 0 || cursors_.contains(id)) {
-    id = (1 + group_.next_seed() % kCursorNumbers) * kShardModulus + store.shards().self % kShardModulus;
+    id = group_.next_seed() % kCursorIdEnd;
+    if (store.shards().active()) id = id - id % kShardModulus + store.shards().self % kShardModulus;
   }
   write_page(
       cursors_.emplace(id, Cursor{user, std::move(search), std::move(merge), options.rows, idle_ms * 1000}).first,

@@ -7,6 +7,8 @@
 #include "resp/reply_reader.h"
 #include "resp/reply_scanner.h"
 #include "server/store/codec.h"
+#include "server/store/scan_cursor.h"
+#include "server/store/slot.h"
 
 namespace redraft::replica {
 
@@ -31,6 +33,34 @@ void concatenate_replies(std::span<const ShardReply> replies, resp::Writer& repl
   if (bodies.empty()) return reply.null_array();
   is_map ? reply.map(count) : reply.array(count);
   for (const std::string_view body : bodies) reply.raw(body);
+}
+
+// Each shard has scanned its own slots from the same cursor. The keys beyond the earliest next cursor belong to later
+// pages. If that cursor is inside a slot, only the shard that has sent it has keys of that slot.
+void merge_scan_pages(std::span<const ShardReply> replies, resp::Writer& reply) {
+  constexpr std::uint64_t kEnd = store::ScanCursor{store::kSlotCount, 0}.number();
+  std::uint64_t next = kEnd;
+  std::vector<std::string_view> lists;
+  for (const ShardReply& one : replies) {
+    const std::vector<std::string_view> page = resp::split_array(one.text);
+    if (page.size() != 2) return reply.error("ERR A shard has sent a malformed reply");
+    const std::uint64_t cursor = resp::parse_uint64(resp::read_reply(page[0]).reply.text).value_or(0);
+    if (cursor != 0) next = std::min(next, store::kKeyCursor.position_of(cursor));
+    lists.push_back(page[1]);
+  }
+  reply.array(2);
+  reply.bulk_integer(next == kEnd ? 0 : static_cast<std::int64_t>(store::kKeyCursor.cursor_at(next)));
+  const resp::Writer::Deferred start = reply.defer();
+  std::size_t count = 0;
+  for (const std::string_view list : lists) {
+    for (const std::string_view key : resp::split_array(list)) {
+      if (next != kEnd && store::ScanCursor{store::slot_of(resp::read_reply(key).reply.text), 0}.number() >= next)
+        break;
+      reply.raw(key);
+      ++count;
+    }
+  }
+  reply.end_array(start, count);
 }
 
 void choose_random_reply(std::span<const ShardReply> replies, std::uint64_t random, resp::Writer& reply) {
@@ -77,6 +107,7 @@ void merge_replies(const commands::Command& command, std::span<const ShardReply>
     if (one.text.starts_with('-')) return reply.raw(one.text);
   }
   if (command.merge == Merge::kConcatenate) return concatenate_replies(replies, reply);
+  if (command.merge == Merge::kScanPages) return merge_scan_pages(replies, reply);
   if (command.merge == Merge::kRandom) return choose_random_reply(replies, random, reply);
   if (command.merge == Merge::kAllOf) return intersect_script_flags(replies, reply);
   if (command.merge == Merge::kFirst) return reply.raw(replies.front().text);
