@@ -241,8 +241,7 @@ class Migrate(BesideRedis):
         self.source.ask("SET", "k", "v")
         self.source.ask("MULTI")
         self.migrate(key="k")
-        reply = self.source.call("EXEC").value[0]
-        self.answers("ERR MIGRATE waits for another server, which no transaction or script can", reply)
+        self.assertRegex(self.source.call("EXEC").value, b"^EXECABORT .*: ERR MIGRATE waits for another server")
         reply = self.source.call("EVAL", "return redis.pcall('migrate', '127.0.0.1', '1', 'k', '0', '10')", 1, "k")
         self.assertIn(b"MIGRATE waits for another server", reply.value)
         self.assertEqual(1, self.source.ask("EXISTS", "k"))

@@ -114,6 +114,7 @@ enum Trait : std::uint16_t {
   kCostsItsValues = 1u << 12,  // the whole values of its keys
   kCostsItsFields = 1u << 13,  // the hash fields that it names
   kReturnsValues = 1u << 14,   // a write whose reply can contain stored values; entries of level 6 depend on it
+  kMayRefuse = 1u << 15,       // it may fail where Redis would run it (refusal.h); entries of level 7 depend on it
 };
 
 }  // namespace redraft::commands

@@ -177,6 +177,8 @@ class Context {
   ReadWait* read_wait = nullptr;
   // Where MIGRATE leaves what is to be sent (migrate.h), with `blocked` set; nullptr where nothing can be.
   Migration* migration = nullptr;
+  // Where `refuse` reports to the script or transaction of the command (refusal.h); nullptr if nothing is to be undone.
+  std::string* refusal = nullptr;
 
   // Set by a blocking command that found nothing and has added its waiter to the store: no reply was written. The
   // node's own timer uses `block_timeout_ms` (0: for ever).

@@ -154,6 +154,7 @@ enum class Feature : std::uint8_t {
   kRevocations = 7,        // CLIENT KILL revokes logins on all nodes (state/revocations.h). A login ticket names the
                            // last revocation before it, and depends on the proxy's secret.
   kSmallCursors = 7,       // The SCAN commands honour COUNT, and their cursors are below 2^31 (store/scan_cursor.h).
+  kWholeRefusals = 7,      // A command that only redraft refuses undoes its script or transaction (refusal.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

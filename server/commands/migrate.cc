@@ -10,6 +10,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/nominal_size.h"
 #include "server/commands/rdb/values.h"
+#include "server/commands/refusal.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/table/generic.h"
 
@@ -114,7 +115,7 @@ void migrate(Context& context) {
   const std::optional<std::int64_t> db = integer_argument(context, 4);
   if (!db) return;
   if (context.migration == nullptr) {
-    return context.reply.error("ERR MIGRATE waits for another server, which no transaction or script can");
+    return refuse_command(context, "ERR MIGRATE waits for another server, which no transaction or script can");
   }
   Migration& migration = *context.migration;
   migration = {};

@@ -7,6 +7,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
+#include "server/commands/refusal.h"
 #include "server/commands/table/monitoring.h"
 
 namespace redraft::commands {
@@ -76,8 +77,9 @@ const store::Key* find_object(Context& context) {
 // Access times differ between nodes. Returns true after it has answered with an error.
 bool refuse_in_logged_script(Context& context) {
   if (!reply_must_be_deterministic(context)) return false;
-  context.reply.error("ERR '" + std::string(context.command->name) +
-                      "' differs between nodes and is not allowed in a script that goes through the log; use EVAL_RO");
+  refuse_command(context,
+                 "ERR '" + std::string(context.command->name) +
+                     "' differs between nodes and is not allowed in a script that goes through the log; use EVAL_RO");
   return true;
 }
 

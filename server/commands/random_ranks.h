@@ -7,6 +7,7 @@
 #include "server/commands/context.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 
 namespace redraft::commands {
 
@@ -29,7 +30,7 @@ void choose_repeated(Context& context, std::uint64_t size, std::uint64_t count, 
   if (context.has(Feature::kOneRandomDraw)) context.random = Random(context.random.next());
   const std::uint64_t bytes_max = string_size_max(context);
   if (context.has(Feature::kEarlyRandomCountCheck) && count > bytes_max / kShortest / replies)
-    return context.reply.error(kTooLarge);
+    return refuse_command(context, kTooLarge);
   const std::uint64_t bound_max = transient_max(context);
   if (bound_max != kNoTransientMax && count > bound_max / kShortest / replies) {
     return context.reply.error(kOverTransientMax);
@@ -42,9 +43,10 @@ void choose_repeated(Context& context, std::uint64_t size, std::uint64_t count, 
     if (!bound.check()) return bound.refuse();
     answer(random.below(size));
     breaths.step();
-    if (context.reply.size() - begin > bytes_max) {
+    const bool is_nominal = context.has(Feature::kWholeRefusals);  // the refusal must be the same on every node
+    if ((is_nominal ? context.reply.nominal_size(whole) : context.reply.size() - begin) > bytes_max) {
       context.reply.rollback(whole);
-      return context.reply.error(kTooLarge);
+      return refuse_command(context, kTooLarge);
     }
   }
   context.reply.end_array(whole, count * replies);

@@ -26,7 +26,7 @@ Result<Regex> Regex::compile(std::string_view pattern, const Options& options, r
     compiled.matcher_ = std::make_unique<regex::Matcher>(*compiled.program_, options.cache_bytes, std::move(spend));
   }
   if (!compiled.legacy_ && !compiled.matcher_) {
-    return Error{ErrorCode::kInvalid, "invalid regular expression: Out of memory"};
+    return Error{ErrorCode::kUnsupported, "invalid regular expression: Out of memory"};
   }
   return compiled;
 }

@@ -47,8 +47,8 @@ class RegexTranslator {
     if (groups_.size() > 1) fail("Missing ')'");
     if (highest_reference_ > captures_) fail("Invalid back reference");
     Piece whole = finish(groups_.back());
-    if (whole.size > size_max_) fail("Out of memory");
-    if (!error_.empty()) return Error{ErrorCode::kInvalid, "invalid regular expression: " + std::string(error_)};
+    if (whole.size > size_max_) fail("Out of memory", ErrorCode::kUnsupported);
+    if (!error_.empty()) return Error{error_code_, "invalid regular expression: " + std::string(error_)};
     if (highest_reference_ >= 0) {
       return Error{ErrorCode::kInvalid, "regular expression backreferences are not supported"};
     }
@@ -73,8 +73,10 @@ class RegexTranslator {
     bool is_implicit = false;       // opened by flags such as (?i); ends with the enclosing group
   };
 
-  void fail(std::string_view reason) {
-    if (error_.empty()) error_ = reason;
+  void fail(std::string_view reason, ErrorCode code = ErrorCode::kInvalid) {
+    if (!error_.empty()) return;
+    error_ = reason;
+    error_code_ = code;
   }
   bool take(std::string_view prefix) {
     if (!rest_.starts_with(prefix)) return false;
@@ -200,6 +202,8 @@ class RegexTranslator {
     if (low > kRepeatsMax || high > kRepeatsMax) return fail("Maximum repetition in {} larger than 255");
     if (high && low > high) return fail("Invalid contents of {}");
     if (rest_.empty()) return fail("Missing '}'");
+    const bool is_approximate = std::string_view("+-#~<id s").contains(rest_.front());
+    if (is_approximate) return fail("Invalid contents of {}", ErrorCode::kUnsupported);
     if ((!low && !has_comma) || !take("}")) return fail("Invalid contents of {}");
     repeat(low.value_or(0), high.value_or(kUnbounded));
   }
@@ -213,7 +217,7 @@ class RegexTranslator {
     const std::size_t copies = std::max<std::size_t>(high == kUnbounded ? low : high, 1);
     Piece repeated{"(?:", (operand.size + 1) * copies, operand.has_count || copies > 1};
     repeated_size_ += repeated.size - operand.size;
-    if (repeated_size_ > size_max_) return fail("Out of memory");
+    if (repeated_size_ > size_max_) return fail("Out of memory", ErrorCode::kUnsupported);
     if (operand.has_count) {
       // The engines refuse nested counts whose product exceeds 1000, so the outer ones are written out.
       for (std::size_t i = 0; i < copies && high > 0; ++i) {
@@ -335,6 +339,7 @@ class RegexTranslator {
   std::size_t repeated_size_ = 0;  // the size that all repetitions so far have added
   std::vector<Group> groups_;      // the first is the whole expression
   std::string_view error_;         // the first error
+  ErrorCode error_code_ = ErrorCode::kInvalid;
   int captures_ = 0;
   int highest_reference_ = -1;
 };

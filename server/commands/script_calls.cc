@@ -11,7 +11,9 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/memory/charged_execution.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/missing_commands.h"
 #include "server/commands/read_meter.h"
+#include "server/commands/refusal.h"
 #include "server/commands/renamed_commands.h"
 #include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
@@ -71,20 +73,30 @@ bool is_forbidden_in_scripts(const Context& context, const Command& command) {
   return command.id != CommandId::kWaitaof;
 }
 
-// Runs the subcommands of DEBUG whose reply is the same on every node.
-Called debug_in_script(ScriptHost& host, std::span<const std::string_view> arguments, resp::Writer& reply) {
-  if (arguments.size() != 3) return refuse(kNotFromScript);
+// Returns true for a command with the flag kNoScript that lacks this flag in Redis or Valkey.
+bool is_forbidden_only_here(const Command& command) {
+  return command.name.starts_with("ft.cursor|") || command.name == "cluster|cancelslotmigrations" ||
+         command.name == "cluster|getslotmigrations" || command.name == "cluster|migrateslots";
+}
+
+std::string advice_for(const Command& command) {
+  return ": send '" + std::string(command.name) + "' as a separate command";
+}
+
+// Runs the subcommands of DEBUG whose reply is the same on every node. Returns false for the others.
+bool debug_in_script(ScriptHost& host, std::span<const std::string_view> arguments, resp::Writer& reply) {
+  if (arguments.size() != 3) return false;
   // A script cannot receive a push message.
   if (equals_ignoring_case(arguments[1], "protocol") && !equals_ignoring_case(arguments[2], "push")) {
     answer_debug_protocol(arguments[2], reply);
-    return {};
+    return true;
   }
-  if (!equals_ignoring_case(arguments[1], "sleep")) return refuse(kNotFromScript);
+  if (!equals_ignoring_case(arguments[1], "sleep")) return false;
   if (const std::optional<std::uint64_t> sleep_us = read_debug_sleep_us(arguments[2], reply)) {
     if (host.watcher() != nullptr) host.watcher()->script_sleeps(*sleep_us);
     reply.ok();
   }
-  return {};
+  return true;
 }
 
 // A logged script gets the names of the leader that has logged it. The source of REPLICAOF has its own.
@@ -110,8 +122,19 @@ ScriptCalls::ScriptCalls(Context& context, ScriptHost& host, std::uint32_t flags
 // Texts and their order as in Redis (redis/redis:src/script.c, scriptCall).
 Called ScriptCalls::call(std::span<const std::string_view> arguments, resp::Writer& reply) {
   is_unsupported_ = false;
+  const Called called = check_and_run(arguments, reply);
+  return own_refusal_.empty() ? called : Called{Called::Kind::kStop};
+}
+
+Called ScriptCalls::check_and_run(std::span<const std::string_view> arguments, resp::Writer& reply) {
+  constexpr std::string_view kUnknown = "Unknown Redis command called from script";
+  constexpr std::size_t kNameShown = 64;
   const Command* const command = find(arguments);
-  if (command == nullptr) return refuse("Unknown Redis command called from script");
+  if (command == nullptr && context_.has(Feature::kWholeRefusals) && is_missing_command(arguments)) {
+    const std::string name(arguments[0].substr(0, kNameShown));
+    return refuse_as_unsupported(kUnknown, ": redraft does not support '" + name + "'");
+  }
+  if (command == nullptr) return refuse(kUnknown);
   if (context_.meter != nullptr && !may_repeat_in_script(*command)) return {Called::Kind::kStop};
   const Called objection = check(*command, arguments);
   if (objection.kind == Called::Kind::kRefused && host_.watcher() != nullptr) {
@@ -154,7 +177,10 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
   if (!arity_fits(command, arguments.size()) || command.is_container) {
     return refuse("Wrong number of args calling Redis command from script");
   }
-  if (is_forbidden_in_scripts(context_, command)) return refuse(kNotFromScript);
+  if (is_forbidden_in_scripts(context_, command)) {
+    const bool is_ours = context_.has(Feature::kWholeRefusals) && is_forbidden_only_here(command);
+    return is_ours ? refuse_as_unsupported(kNotFromScript, advice_for(command)) : refuse(kNotFromScript);
+  }
   if (std::string why = context_.surroundings.refusal(context_.user, db_, command, arguments); !why.empty()) {
     context_.surroundings.refused(db_, command, arguments);
     if (why.starts_with("NOPERM ")) why.erase(0, 7);
@@ -164,12 +190,14 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
   if (const store::ShardState& shards = context_.store.shards(); shards.active()) {
     if (const std::string_view why = shard_error_in_script(shards, command, arguments); !why.empty()) {
       context_.surroundings.script_out_of_reach(why);
+      // At the main port a script may catch this error, as in Redis Cluster.
+      if (why != kForeignKeyInScriptError || context_.sees_all_shards) return refuse_as_unsupported(why);
       is_unsupported_ = true;
       return refuse(why);
     }
     if (context_.sees_all_shards && needs_other_shards(shards, command, arguments)) {
       context_.surroundings.script_out_of_reach(kAllKeysInScriptError);
-      return refuse(kAllKeysInScriptError);
+      return refuse_as_unsupported(kAllKeysInScriptError);
     }
   }
   // PUBLISH too: it reaches the subscribers of every node as a part of the entry. PFCOUNT may change what it counted,
@@ -210,6 +238,7 @@ Called ScriptCalls::run(const Command& command, std::span<const std::string_view
   inner.from_source = context_.from_source;
   inner.budget = context_.budget;
   inner.meter = context_.meter;
+  if (stops_at_refusals()) collect_refusal(inner, own_refusal_);
   const bool is_shard = context_.store.shards().active();
   if (is_shard && !context_.surroundings.enter_command(inner)) return refuse("The script is going to be undone");
   try {
@@ -267,7 +296,9 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
       answer_wait_in_script(context_, command.id == CommandId::kWaitaof, arguments, reply);
       return {};
     case CommandId::kDebug:
-      return debug_in_script(host_, arguments, reply);
+      if (debug_in_script(host_, arguments, reply)) return {};
+      if (!context_.has(Feature::kWholeRefusals)) return refuse(kNotFromScript);
+      break;
     default:
       break;
   }
@@ -276,8 +307,20 @@ Called ScriptCalls::call_elsewhere(const Command& command, std::span<const std::
     return {.work = kNodeCommandWork};
   }
   if (only_describes_node(command) && describe_node(command, arguments, reply)) return {.work = kNodeCommandWork};
+  return refuse_as_unsupported(kNotFromScript, advice_for(command));
+}
+
+// A read-only script that runs as a read has nothing to undo, so it may catch the error.
+bool ScriptCalls::stops_at_refusals() const {
+  return undoes_refusals(context_) && (context_.applying || !read_only_);
+}
+
+Called ScriptCalls::refuse_as_unsupported(std::string_view error, std::string_view advice) {
   is_unsupported_ = true;
-  return refuse(kNotFromScript);
+  refusal_ = error;
+  if (context_.has(Feature::kWholeRefusals)) refusal_ += advice;
+  if (stops_at_refusals()) own_refusal_ = refusal_.starts_with('-') ? refusal_.substr(1) : "ERR " + refusal_;
+  return refuse(refusal_);
 }
 
 // A client that sees all shards as one server must not get the figures of one.

@@ -31,10 +31,14 @@ class ScriptCalls final : public scripting::Outside {
   [[nodiscard]] std::uint32_t selected_db() const { return db_; }
   // If a command has reached a limit of memory and stopped the script: the error, without its '-'.
   [[nodiscard]] const std::string& limit_error() const { return limit_error_; }
-  // Returns true if the last command was refused although a single Redis would have run it.
+  // If a refusal (refusal.h) has stopped the script: the error, without its '-'.
+  [[nodiscard]] const std::string& own_refusal() const { return own_refusal_; }
+  // Returns true if the last command was refused although a single Redis would have run it, and the script could catch
+  // that error.
   [[nodiscard]] bool last_call_was_unsupported() const { return is_unsupported_; }
 
  private:
+  Called check_and_run(std::span<const std::string_view> arguments, resp::Writer& reply);
   Called check(const Command& command, std::span<const std::string_view> arguments);
   Called run(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
   Called call_elsewhere(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
@@ -42,6 +46,9 @@ class ScriptCalls final : public scripting::Outside {
   Called answer_from_inputs(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply);
   [[nodiscard]] bool describe_node(const Command& command, std::span<const std::string_view> arguments,
                                    resp::Writer& reply);
+  // Refuses a command that Redis would run. `error` has the form of Called::error, and `advice` is appended to it.
+  Called refuse_as_unsupported(std::string_view error, std::string_view advice = {});
+  [[nodiscard]] bool stops_at_refusals() const;
   Called measure(Called called, std::string_view reply);
 
   Context& context_;
@@ -55,6 +62,7 @@ class ScriptCalls final : public scripting::Outside {
   ScriptMeter* meter_;
   std::uint64_t time_us_ = 0;  // as in Redis, TIME has one result in a whole script
   std::string limit_error_;
+  std::string own_refusal_;
   bool is_unsupported_ = false;
 };
 

@@ -115,6 +115,12 @@ bool run_script(Context& context, const ScriptRun& run) {
     if (!is_short) context.meter->set_long();
     return run.writes;
   }
+  if (!outside.own_refusal().empty()) {
+    context.reply.rollback(start);
+    context.reply.error(outside.own_refusal());
+    context.surroundings.abort_request('-' + outside.own_refusal());
+    return false;
+  }
   if (lacked_memory) {
     context.reply.rollback(start);
     context.reply.error(outside.limit_error() + " script: " + std::string(run.name));

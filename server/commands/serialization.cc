@@ -9,7 +9,9 @@
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/nominal_size.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/rdb/module_values.h"
 #include "server/commands/rdb/values.h"
+#include "server/commands/refusal.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/generic.h"
 #include "server/commands/table/server.h"
@@ -104,6 +106,14 @@ std::optional<rdb::Loaded> load_payload(Context& context, std::string_view paylo
       type = static_cast<std::uint8_t>(rdb::ValueType::kHashOfValkey);
     } else if (context.has(Feature::kRedis8Payloads)) {
       reader.fail();
+    }
+  }
+  if (type == rdb::kModule2 && context.has(Feature::kWholeRefusals)) {
+    rdb::Reader ahead(opened->substr(1), &context.breather);
+    const std::string why = rdb::module_value_error(rdb::ModuleId::decode(ahead.length()));
+    if (ahead.ok() && !why.empty()) {
+      refuse_command(context, "ERR Bad data format: " + why);
+      return std::nullopt;
     }
   }
   Result<rdb::Loaded> loaded = rdb::load_value(context.store, type, reader, context.breather, context.level);

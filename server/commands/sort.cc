@@ -12,6 +12,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/shards/shard_access.h"
 #include "server/commands/string_text.h"
 #include "server/commands/text_pool.h"
@@ -51,9 +52,9 @@ bool take_limit(Context& context, std::size_t i, SortOptions& options) {
 bool may_look_up(Context& context, std::string_view option, std::string_view pattern) {
   const store::ShardState& shards = context.store.shards();
   if (shards.several && !pattern_stays_in_slot(shards, pattern, context.argument(1))) {
-    context.reply.error("ERR " + std::string(option) +
-                        " option of SORT denied in Cluster mode when keys formed by the pattern may be in different "
-                        "slots.");
+    refuse_command(context, "ERR " + std::string(option) +
+                                " option of SORT denied in Cluster mode when keys formed by the pattern may be in "
+                                "different slots.");
     return false;
   }
   if ((context.applying && !context.has(Feature::kSortPatternAcl)) ||

@@ -11,7 +11,7 @@
 
 #include "server/commands/docs.h"
 #include "server/commands/letter_case.h"
-#include "server/commands/search/unsupported.h"
+#include "server/commands/missing_commands.h"
 #include "server/commands/table/families.h"
 
 // The command table: the records of all families, sorted by name, as what every request looks up and as documentation.

@@ -254,7 +254,7 @@ Status Draft::add_edits(Node& node, Edits& edits) {
     std::string scratch;
     const Result<std::string_view> text = text_of(member->second, scratch);
     if (!text) return text.error();
-    if (added.size() + text->size() > kTextMax) return invalid_input(kTooLarge);
+    if (added.size() + text->size() > kTextMax) return Error{ErrorCode::kUnsupported, std::string(kTooLarge)};
     if (added.size() + text->size() > edits.memory_left()) return too_much_memory();
     budget_.spend(kStepsPerNode);
     added.append(added.empty() && node.value().empty() ? "\"" : ",\"").append(member->first).append("\":");

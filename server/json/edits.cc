@@ -73,7 +73,7 @@ void Edits::take_commas() {
 Status Edits::finish() {
   if (budget_->exhausted()) return too_many_steps();
   if (memory() > memory_max_) return too_much_memory();
-  if (failed()) return Error{ErrorCode::kInvalid, std::string(kTooLarge)};
+  if (failed()) return Error{ErrorCode::kUnsupported, std::string(kTooLarge)};
   // The number of comparisons depends on the library, so they must not count towards the budget.
   Budget pace(Budget::kUnlimited, [this] { budget_->yield(); });
   const auto precedes = [&](const Edit& a, const Edit& b) { return pace.spend(1), a.begin < b.begin; };
@@ -93,7 +93,7 @@ Status Edits::finish() {
   const bool is_whole = root_.depth() == 0 && root_.pages() != nullptr;
   const std::size_t size = is_whole ? root_.pages()->text_size() : root_.text_size(budget_);
   result_size_ = size + added_bytes_ - removed_bytes_;
-  if (result_size_ > kTextMax) return Error{ErrorCode::kInvalid, std::string(kTooLarge)};
+  if (result_size_ > kTextMax) return Error{ErrorCode::kUnsupported, std::string(kTooLarge)};
   return Done{};
 }
 

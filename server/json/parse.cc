@@ -89,7 +89,7 @@ class Parser {
   static constexpr std::ptrdiff_t kChargedBytes = 16 << 10;
   static constexpr std::string_view kGrewTooMuch = "the text grows too much";
 
-  static Error too_large() { return {ErrorCode::kInvalid, std::string(kTooLarge)}; }
+  static Error too_large() { return {ErrorCode::kUnsupported, std::string(kTooLarge)}; }
 
   [[gnu::cold]] const char* fail(const char* at, std::string_view what) {
     error_at_ = at;

@@ -26,7 +26,7 @@ class Evaluator {
     if (pattern_error_) return *pattern_error_;
     if (too_many_ && held_max_ < kHeldMax) return too_much_memory();
     if (too_many_ || found.size() > Path::kMatchesMax) {
-      return Error{ErrorCode::kInvalid, "the path matches more than 4000000 values"};
+      return Error{ErrorCode::kUnsupported, "the path matches more than 4000000 values"};
     }
     if (budget_.exhausted()) return too_many_steps();
     if (matches.empty()) {
@@ -188,7 +188,7 @@ class Evaluator {
       if (compiled) {
         last_search_.emplace(std::move(*compiled), budget_);
       } else if (is_strict && compiled.error().code == ErrorCode::kUnsupported) {
-        pattern_error_ = Error{ErrorCode::kInvalid, compiled.error().message};
+        pattern_error_ = compiled.error();
       }
     }
     return last_search_ && last_search_->occurs_in(string_of(text, scratch));
@@ -247,7 +247,7 @@ Result<Path> Path::parse(std::string_view text, Budget* budget, regex::Engine en
   path.engine_ = engine;
   path.legacy_ = text != "$" && !text.starts_with("$.") && !text.starts_with("$[");
   if (text == "$" || text == ".") return path;
-  if (text.size() > kLengthMax) return Error{ErrorCode::kInvalid, "the path is longer than 65536 bytes"};
+  if (text.size() > kLengthMax) return Error{ErrorCode::kUnsupported, "the path is longer than 65536 bytes"};
   Budget own;
   if (budget != nullptr && !budget->spend(50 + 4 * text.size())) return too_many_steps();
   Result<PathSyntax> syntax =

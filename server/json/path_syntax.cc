@@ -25,7 +25,7 @@ class PathParser {
     if (!rest_.empty()) fail("expected `.` or `[`");
     if (error_.empty()) return path;
     const std::string position = std::to_string(error_offset_ + (legacy ? 1 : 2));
-    return Error{ErrorCode::kInvalid, std::string("invalid JSON path at position ").append(position + ": " + error_)};
+    return Error{error_code_, std::string("invalid JSON path at position ").append(position + ": " + error_)};
   }
 
  private:
@@ -33,9 +33,10 @@ class PathParser {
   static constexpr std::size_t kPatternsMax = 32;
   static constexpr std::string_view kSpace = " \t\r\n";
 
-  void fail(std::string_view what) {
+  void fail(std::string_view what, ErrorCode code = ErrorCode::kInvalid) {
     if (error_.empty()) {
       error_ = what;
+      error_code_ = code;
       error_offset_ = text_.size() - rest_.size();
     }
     rest_ = rest_.substr(rest_.size());
@@ -156,7 +157,7 @@ class PathParser {
   Condition unary() {
     Condition condition;
     if (++nesting_ > kNestingMax) {
-      fail("the filter is nested too deeply");
+      fail("the filter is nested too deeply", ErrorCode::kUnsupported);
     } else if (take_after_space("!")) {
       condition.type = Condition::Type::kNot;
       condition.parts.push_back(unary());
@@ -188,10 +189,10 @@ class PathParser {
     }
     const Operand& last = condition.operands.back();
     if (condition.type != Type::kMatches || !last.literal.starts_with('"') || !error_.empty()) return;
-    if (++patterns_ > kPatternsMax) return fail("too many regular expressions");
+    if (++patterns_ > kPatternsMax) return fail("too many regular expressions", ErrorCode::kUnsupported);
     std::string scratch;
     Result<Pattern> pattern = Pattern::compile(Value(last.literal).string(scratch), budget_, engine_);
-    if (!pattern) return fail(pattern.error().message);
+    if (!pattern) return fail(pattern.error().message, pattern.error().code);
     condition.pattern = std::move(*pattern);
   }
 
@@ -217,6 +218,7 @@ class PathParser {
   std::size_t nesting_ = 0;
   std::size_t patterns_ = 0;
   std::string error_;
+  ErrorCode error_code_ = ErrorCode::kInvalid;
   std::size_t error_offset_ = 0;
 };
 

@@ -146,7 +146,8 @@ class DefinitionParser {
     field.kind = static_cast<FieldKind>(kind - kKindNames.begin());
     if (definition_.is_json()) {
       if (const Result<json::Path> path = parse_field_path(field.identifier); !path) {
-        return invalid_input("Invalid JSONPath " + quoted_excerpt(field.identifier) + ": " + path.error().message);
+        return Error{path.error().code,
+                     "Invalid JSONPath " + quoted_excerpt(field.identifier) + ": " + path.error().message};
       }
     } else if (field.kind == FieldKind::kTag) {
       field.separator = ',';

@@ -16,7 +16,7 @@ namespace redraft::search {
   constexpr std::uint64_t kParseStepsMax = 25'000;
   json::Budget budget(kParseStepsMax);
   Result<json::Path> path = json::Path::parse(text, &budget, engine);
-  if (budget.exhausted()) return Error{ErrorCode::kInvalid, "the path or its regular expressions are too large"};
+  if (budget.exhausted()) return Error{ErrorCode::kUnsupported, "the path or its regular expressions are too large"};
   // The steps decide whether a key is indexed, and FT.DROPINDEX DD depends on that at apply.
   if (path) path->repeat_root_operands();
   return path;

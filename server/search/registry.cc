@@ -108,7 +108,8 @@ Result<RegistryEdits> plan_option(std::string_view name, std::string_view text) 
   if (option == kOptions.end()) return invalid_input("Invalid option");
   if (!option->only_word.empty()) {
     if (is_word(text, option->only_word)) return RegistryEdits{{option_record(*option), std::nullopt}};
-    return invalid_input(std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word));
+    return Error{ErrorCode::kUnsupported,
+                 std::string("ERR ").append(option->name).append(" can only be ").append(option->only_word)};
   }
   const std::optional<std::int64_t> value = resp::parse_int64(text);
   if (!value || *value < option->min || *value > option->max) {
@@ -146,8 +147,10 @@ Result<RegistryEdits> plan_change(const store::Store& store, Arguments command, 
     bytes += record.size() + value.size();
     if (record.starts_with(kIndexRecord)) ++indexes;
   });
-  if (indexes > kIndexesMax) return invalid_input("ERR There can be at most 10000 indexes");
-  if (bytes > kRegistryBytesMax) return invalid_input("ERR Index definitions and aliases are limited to 4 MB in all");
+  if (indexes > kIndexesMax) return Error{ErrorCode::kUnsupported, "ERR There can be at most 10000 indexes"};
+  if (bytes > kRegistryBytesMax) {
+    return Error{ErrorCode::kUnsupported, "ERR Index definitions and aliases are limited to 4 MB in all"};
+  }
   return edits;
 }
 
@@ -226,9 +229,9 @@ Status check_documents_known(const store::Store& store, Arguments command) {
   if (!name) return Done{};
   const Result<Definition> definition = load_definition(store, *name);
   if (!definition || !definition->skip_initial_scan) return Done{};
-  return invalid_input(
-      "ERR The documents of an index with SKIPINITIALSCAN cannot be told from older keys. Drop the index without its "
-      "documents, and delete the keys separately");
+  return Error{ErrorCode::kUnsupported,
+               "ERR The documents of an index with SKIPINITIALSCAN cannot be told from older keys. Drop the index "
+               "without its documents, and delete the keys separately"};
 }
 
 Status check_change(const store::Store& store, Arguments command) {

@@ -80,13 +80,13 @@ Error bad_arguments_for(std::string_view option, std::string_view reason) {
 }
 
 Error unsupported_feature(std::string_view feature) {
-  return invalid_input(std::string("ERR ").append(feature).append(" is not supported"));
+  return {ErrorCode::kUnsupported, std::string("ERR ").append(feature).append(" is not supported")};
 }
 
 Error over_limit(std::string_view subject, std::size_t limit, std::string_view unit) {
   std::string message("ERR ");
   message.append(subject).append(" exceeds the limit of ").append(std::to_string(limit)).append(" ").append(unit);
-  return invalid_input(message);
+  return {ErrorCode::kUnsupported, message};
 }
 
 }  // namespace redraft::search

@@ -84,8 +84,8 @@ TEST_F(ModuleValues, InconsistentFiltersAndOtherModulesAreRefused) {
                              "0 1 5 2 2 0.05 5 6.25 0 0 ' 0", "0 -1 5 2", "0 1 5 2 2 0.05 5 6.25 64 0 'abcdefgh 0 0"}) {
     EXPECT_EQ(node_.restore("f", module_value("MBbloom--", 4, pieces)), kBadFormat) << pieces;
   }
-  EXPECT_EQ(node_.restore("f", module_value("bloomfltr", 1, "1")), kBadFormat);
-  EXPECT_EQ(node_.restore("f", module_value("ReJSON-RL", 5, "'{}")), kBadFormat);
+  EXPECT_TRUE(node_.restore("f", module_value("bloomfltr", 1, "1")).starts_with("-ERR Bad data format: Valkey's"));
+  EXPECT_TRUE(node_.restore("f", module_value("ReJSON-RL", 5, "'{}")).starts_with("-ERR Bad data format: encoding 5"));
   EXPECT_EQ(node_.run({"EXISTS", "f"}), ":0\r\n");
 }
 

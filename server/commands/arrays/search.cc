@@ -11,6 +11,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/arrays/access.h"
 #include "server/commands/glob.h"
+#include "server/commands/refusal.h"
 #include "server/commands/regex.h"
 #include "server/commands/table/arrays.h"
 #include "server/store/breather.h"
@@ -137,7 +138,7 @@ bool compile_grep_regexes(Context& context, GrepOptions& options, GrepBudget& bu
     Result<Regex> regex =
         Regex::compile(predicate.pattern, shared, [&budget](std::uint64_t steps) { return budget.spend(steps); });
     if (!regex) {
-      context.reply.error("ERR " + regex.error().message);
+      answer_error(context, regex.error(), "ERR ");
       return false;
     }
     shared.size_max -= regex->size();
@@ -217,7 +218,7 @@ void argrep(Context& context) {
     const bool is_match = satisfies_grep(at.value(), options, budget);
     if (budget.exhausted()) {
       context.reply.rollback(start);
-      return context.reply.error("ERR the predicates need too many steps on this array");
+      return refuse_command(context, "ERR the predicates need too many steps on this array");
     }
     if (!is_match) continue;
     if (options.with_values) context.reply.array(2);

@@ -6,6 +6,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
+#include "server/commands/refusal.h"
 
 namespace redraft::commands {
 namespace {
@@ -43,7 +44,7 @@ store::Bloom* create_bloom(Context& context, const std::optional<store::BloomSha
   const std::string_view key = context.argument(1);
   const std::uint64_t bytes = shape ? shape->total(&store::BloomLayer::bytes) : 0;
   if (!shape || !fits_bloom_size_limit(context, bytes)) {
-    context.reply.error(kBloomTooLarge);
+    refuse_command(context, kBloomTooLarge);
     return nullptr;
   }
   if (!claim_value(context, {context.db, key}, bytes + shape->layers.size() * kNominalLayerBytes)) return nullptr;
@@ -62,7 +63,7 @@ bool grow_bloom(Context& context, store::Bloom& filter) {
   }
   const std::optional<store::BloomLayer> layer = filter.shape().next_layer();
   if (!layer || !fits_bloom_size_limit(context, filter.size() + layer->bytes)) {
-    context.reply.error("ERR the filter is full and has reached its maximum size or number of sub-filters");
+    refuse_command(context, "ERR the filter is full and has reached its maximum size or number of sub-filters");
     return false;
   }
   if (!claim_memory(context, layer->bytes + kNominalLayerBytes)) return false;

@@ -11,6 +11,7 @@
 #include "server/commands/bloom/access.h"
 #include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/refusal.h"
 #include "server/commands/table/bloom.h"
 
 namespace redraft::commands {
@@ -74,7 +75,8 @@ bool parse_reserve_options(Context& context, BloomOptions& options) {
       if (!read_bloom_integer(context, at, 0, kBloomExpansionMax, kExpansion, options.expansion)) return false;
       expands = options.expansion != 0;
     } else if (!context.from_source) {  // Redis ignores unknown words here
-      return refuse_bloom_argument(context, kSyntaxError);
+      refuse_command(context, kSyntaxError);
+      return false;
     }
   }
   return options.scales || !expands || refuse_bloom_argument(context, "Nonscaling filters cannot expand");
@@ -95,6 +97,9 @@ std::optional<std::size_t> parse_insert_options(Context& context, BloomOptions& 
       options.creates = false;
     } else if (option_is(context, at, "nonscaling")) {
       options.scales = false;
+    } else if (context.argument(at).substr(0, 1).find_first_of("cCeEiInN") == 0) {  // Redis accepts abbreviations
+      refuse_command(context, "Unknown argument received");
+      is_valid = false;
     } else {
       is_valid = refuse_bloom_argument(context, "Unknown argument received");
     }

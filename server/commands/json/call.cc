@@ -9,6 +9,7 @@
 #include "server/commands/keyspace.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/regex.h"
 #include "server/json/long_text.h"
 
@@ -53,7 +54,9 @@ bool JsonCall::check(const Status& status) {
     if (context.meter != nullptr) context.meter->set_long();  // an ordinary read gets more memory
     return context.reply.error(memory_max() < transient_max(context) ? kOverFreeMemory : kOverTransientMax), false;
   }
-  return context.reply.error("ERR " + status.error().message), false;
+  const ErrorCode code = budget.exhausted() ? ErrorCode::kUnsupported : status.error().code;
+  answer_error(context, {code, status.error().message}, "ERR ");
+  return false;
 }
 
 bool JsonCall::has_at_most(std::size_t count) {
@@ -111,7 +114,8 @@ std::size_t JsonCall::reply_max() const {
 
 void JsonCall::refuse_reply() {
   if (reply_max() == context.memory_left / 2) throw MemoryShortage{context.memory_left};
-  context.reply.error(reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
+  refuse_command(context,
+                 reply_max() == transient_max(context) ? kOverTransientMax : "ERR the reply would exceed 1 GiB");
 }
 
 bool JsonCall::commit(std::string_view key, store::JsonView document, const JsonPath& path, json::Edits& edits,

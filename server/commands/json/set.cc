@@ -7,6 +7,7 @@
 #include "server/commands/json/mset_checks.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/table/json.h"
 #include "server/json/draft.h"
 #include "server/json/long_text.h"
@@ -175,12 +176,15 @@ void json_set(Context& context) {
     const bool if_absent = option_is(context, i, "nx");
     if (condition == JsonCondition::kAlways && (if_absent || option_is(context, i, "xx"))) {
       condition = if_absent ? JsonCondition::kIfAbsent : JsonCondition::kIfPresent;
+    } else if (context.has(Feature::kWholeRefusals) && option_is(context, i, "fpha")) {
+      return refuse_command(context, "ERR FPHA is not supported");
     } else if (!context.has(Feature::kJsonFormat) || !option_is(context, i, "format") ||
                ++i == context.argument_count()) {
       return answer_syntax_error(context);
+    } else if (context.argument(i) == "BSON") {
+      return refuse_command(context, "ERR FORMAT BSON is not supported");
     } else if (context.argument(i) != "JSON" && context.argument(i) != "STRING") {
-      return context.reply.error(context.argument(i) == "BSON" ? "ERR FORMAT BSON is not supported"
-                                                               : "ERR wrong format");
+      return context.reply.error("ERR wrong format");
     }
   }
   JsonCall call(context);
@@ -221,7 +225,8 @@ void json_mset(Context& context) {
     if (!plan.prepare() || !copies.add(plan.working_memory())) return;
     before += plan.size_before();
     after += plan.size_after();
-    if (after > before + 4 * json::kTextMax) return context.reply.error("ERR the command would add more than 2 GiB");
+    if (after > before + 4 * json::kTextMax)
+      return refuse_command(context, "ERR the command would add more than 2 GiB");
   }
   if (!claim_memory(context, after, before)) return;
   for (JsonKeyPlan& plan : plans) {

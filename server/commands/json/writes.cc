@@ -7,6 +7,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/json/call.h"
 #include "server/commands/keyspace.h"
+#include "server/commands/refusal.h"
 #include "server/commands/table/json.h"
 #include "server/json/long_text.h"
 #include "server/json/print.h"
@@ -88,7 +89,7 @@ class JsonWrite {
 using JsonOutcome = Result<JsonWrite::Outcome>;
 
 Error json_overflow() {
-  return {ErrorCode::kInvalid, "numeric overflow"};
+  return {ErrorCode::kUnsupported, "numeric overflow"};
 }
 
 bool is_json_integer_text(std::string_view number) {
@@ -200,7 +201,7 @@ void insert_json_elements(Context& context, std::size_t first_value, std::option
     const std::optional<json::Parsed> value = write.call.value(i);
     if (!value) return;
     if (joined.size() + value->text.size() > json::kTextMax) {
-      return context.reply.error(std::string("ERR ").append(json::kTooLarge));
+      return refuse_command(context, std::string("ERR ").append(json::kTooLarge));
     }
     json::append_long(joined, value->text, &write.call.budget);
     joined += ',';

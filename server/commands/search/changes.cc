@@ -1,6 +1,7 @@
 // The FT.* commands that change the registry. They run on every node, and do not use the derived indexes.
 
 #include "server/commands/search/changes.h"
+#include "server/commands/refusal.h"
 #include "server/commands/regex.h"
 
 #include <optional>
@@ -21,7 +22,8 @@ namespace {
 Status check_search_database(std::uint32_t db, const Command& command) {
   if (db == 0 || command.id == CommandId::kFtConfigSet) return Done{};
   const bool creates = command.id == CommandId::kFtCreate;
-  return Error{ErrorCode::kInvalid, std::string(creates ? "Cannot create index on db != 0" : kSearchDatabaseError)};
+  if (creates) return invalid_input("Cannot create index on db != 0");
+  return Error{ErrorCode::kUnsupported, std::string(kSearchDatabaseError)};
 }
 
 constexpr std::size_t kScannedKeysPerBreath = 256;
@@ -92,7 +94,7 @@ bool apply_index_change(Context& context, search::Arguments command) {
   const search::Hnsw hnsw = context.has(Feature::kHnswGraphs) ? search::Hnsw::kGraph : search::Hnsw::kExact;
   if (status) status = search::change_registry(context.store, command, hnsw);
   if (!status) {
-    context.reply.error(status.error().message);
+    answer_error(context, status.error());
     return false;
   }
   context.store.count_change();
@@ -129,7 +131,7 @@ void ft_dropindex(Context& context) {
   if (context.has(Feature::kSkipInitialScanCheck)) {
     const Status known = search::check_documents_known(context.store, context.arguments);
     // The source of REPLICAOF also sends a deletion for each key that it has deleted.
-    if (!known) return context.from_source ? ft_change(context) : context.reply.error(known.error().message);
+    if (!known) return context.from_source ? ft_change(context) : answer_error(context, known.error());
   }
   const Result<search::Definition> definition = search::load_definition(context.store, *name);
   if (!definition) return context.reply.error(definition.error().message);

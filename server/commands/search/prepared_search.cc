@@ -77,6 +77,16 @@ Result<PreparedSearch> prepare_search(const store::Store& store, search::Indexes
                         query != nullptr && query->uses_statistics()};
 }
 
+std::string refusal_of_queued_search(const store::Store& store, CommandId id, search::Arguments arguments) {
+  const std::string name = search::resolve_index(store, arguments[1]).value_or(std::string(arguments[1]));
+  Result<search::Definition> definition = search::load_definition(store, name);
+  if (!definition) definition = search::Definition{};
+  std::vector<std::string> storage;
+  const auto request = parse_scan(id, *definition, resolved_search(store, id, name, arguments, storage));
+  if (request) return std::string((*request)->cursor().rows != 0 ? kNestedCursorError : "");
+  return request.error().code == ErrorCode::kUnsupported ? request.error().message : std::string();
+}
+
 Result<std::string> explain_query(const store::Store& store, search::Arguments arguments) {
   const std::optional<std::string> name = search::resolve_index(store, arguments[1]);
   if (!name) return missing_index_error(CommandId::kFtExplain, arguments[1]);

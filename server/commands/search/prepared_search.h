@@ -46,6 +46,13 @@ inline constexpr std::string_view kGatherStatistics = "?";
                                                     search::Arguments arguments, std::uint64_t bytes_max,
                                                     std::string_view statistics = {});
 
+inline constexpr std::string_view kNestedCursorError = "ERR WITHCURSOR is not allowed inside a transaction or a script";
+
+// Returns the error if redraft is going to refuse this search in a transaction although Redis runs it, or else an empty
+// string. The index need not exist yet.
+[[nodiscard]] std::string refusal_of_queued_search(const store::Store& store, CommandId id,
+                                                   search::Arguments arguments);
+
 // Returns the text of FT.EXPLAIN, which needs only the definition of the index.
 [[nodiscard]] Result<std::string> explain_query(const store::Store& store, search::Arguments arguments);
 

@@ -10,6 +10,7 @@
 #include "server/commands/context.h"
 #include "server/commands/glob.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/search/prepared_search.h"
 #include "server/commands/table/search.h"
 #include "server/search/options.h"
@@ -43,23 +44,29 @@ std::string_view nested_search_error(Context& context) {
     return "ERR A search cannot run in a script that is replicated. Use EVAL_RO or FCALL_RO, outside of a transaction "
            "that writes";
   }
-  // Only the client's node runs the search of a logged transaction. A client sees this error if it repeats the
-  // transaction with CLIENT ONCE at another node.
-  if (context.surroundings.indexes() == nullptr) return "ERR The reply of this search is not kept";
   return {};
+}
+
+// Returns false after an error reply. Only the client's node runs the search of a logged transaction, so no later error
+// may be a refusal. A client sees the last error here if it repeats the transaction with CLIENT ONCE at another node.
+bool may_search(Context& context) {
+  if (const std::string_view error = nested_search_error(context); !error.empty()) {
+    refuse_command(context, error);
+    return false;
+  }
+  if (context.surroundings.indexes() == nullptr) context.reply.error("ERR The reply of this search is not kept");
+  return context.surroundings.indexes() != nullptr;
 }
 
 }  // namespace
 
 void ft_scan(Context& context) {
-  if (const std::string_view error = nested_search_error(context); !error.empty()) return context.reply.error(error);
+  if (!may_search(context)) return;
   search::Indexes& indexes = *context.surroundings.indexes();
   const Result<PreparedSearch> prepared = prepare_search(context.store, indexes, context.command->id, context.arguments,
                                                          std::min(transient_max(context), context.memory_left));
   if (!prepared) return context.reply.error(prepared.error().message);
-  if (prepared->request->cursor().rows != 0) {
-    return context.reply.error("ERR WITHCURSOR is not allowed inside a transaction or a script");
-  }
+  if (prepared->request->cursor().rows != 0) return context.reply.error(kNestedCursorError);
   indexes.complete(prepared->index);
   const Result<search::Indexes::View> view = indexes.find(prepared->index);
   if (!view) return context.reply.error(view.error().message);
@@ -78,7 +85,7 @@ void ft_scan(Context& context) {
 }
 
 void ft_explain(Context& context) {
-  if (const std::string_view error = nested_search_error(context); !error.empty()) return context.reply.error(error);
+  if (!may_search(context)) return;
   const Result<std::string> text = explain_query(context.store, context.arguments);
   if (!text) return context.reply.error(text.error().message);
   if (context.command->id == CommandId::kFtExplain) return context.reply.bulk(*text);
@@ -92,7 +99,7 @@ void ft_explain(Context& context) {
 }
 
 void ft_cursor(Context& context) {
-  context.reply.error("ERR A cursor can be used only by a client, outside of transactions and scripts");
+  refuse_command(context, "ERR A cursor can be used only by a client, outside of transactions and scripts");
 }
 
 void ft_list(Context& context) {

@@ -38,10 +38,6 @@ bool uses_locked_key(const store::ShardState& shards, const Command& command,
 std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
                                        std::span<const std::string_view> arguments) {
   constexpr std::string_view kLocked = "Script attempted to access a key that it did not declare and that is locked";
-  // The first words are those of Redis Cluster, which users search for.
-  constexpr std::string_view kForeign =
-      "Script attempted to access a non local key in a cluster node: the key is on another shard and was not declared. "
-      "Pass it in KEYS, or give it the hash tag of the script's first key";
   if ((command.categories & kSearchCategory) != 0 && is_removed_shard(shards)) {
     return kRemovedShardError.substr(kRemovedShardError.find(' ') + 1);
   }
@@ -58,7 +54,7 @@ std::string_view shard_error_in_script(const store::ShardState& shards, const Co
     const std::string_view key = arguments[position];
     if (shards.borrowed_keys.contains(key)) continue;
     const std::uint32_t slot = store::slot_of(key);
-    if (!shards.slots.serves(slot)) return kForeign;
+    if (!shards.slots.serves(slot)) return kForeignKeyInScriptError;
     if (shards.locks.blocks_key(key, slot)) return kLocked;
   }
   return {};

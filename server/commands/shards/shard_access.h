@@ -47,6 +47,10 @@ inline constexpr std::string_view kRemovedShardError =
 [[nodiscard]] bool uses_locked_key(const store::ShardState& shards, const Command& command,
                                    std::span<const std::string_view> arguments);
 
+// The first words are those of Redis Cluster, which users search for.
+inline constexpr std::string_view kForeignKeyInScriptError =
+    "Script attempted to access a non local key in a cluster node: the key is on another shard and was not declared. "
+    "Pass it in KEYS, or give it the hash tag of the script's first key";
 // Returns the error for a command that a script may not call now, or an empty string.
 [[nodiscard]] std::string_view shard_error_in_script(const store::ShardState& shards, const Command& command,
                                                      std::span<const std::string_view> arguments);

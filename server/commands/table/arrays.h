@@ -95,6 +95,7 @@ inline constexpr Record kArrayCommands[] = {
      .categories = kArrayCategory,
      .keys = "RO access @1 0:1:0",
      .handler = argrep,
+     .traits = kMayRefuse,
      .since = "8.8.0",
      .summary = "Finds the elements of an array that match strings, glob patterns or regular expressions.",
      .complexity = "O(log N + M), M: elements in the range, times the cost of the predicates",

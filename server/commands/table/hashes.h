@@ -318,6 +318,7 @@ inline constexpr Record kHashCommands[] = {
      .categories = kHash,
      .keys = "RO access @1 0:1:0",
      .handler = hrandfield,
+     .traits = kMayRefuse,
      .since = "6.2.0",
      .summary = "Returns randomly chosen fields of a hash, optionally with their values.",
      .complexity = "O(N), N: fields returned",

@@ -191,6 +191,7 @@ inline constexpr Record kSetCommands[] = {
      .categories = kSet,
      .keys = "RO access @1 0:1:0",
      .handler = srandmember,
+     .traits = kMayRefuse,
      .since = "1.0.0",
      .summary = "Returns randomly chosen members of a set without removing them.",
      .complexity = "O(N), N: members returned",

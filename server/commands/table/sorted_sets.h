@@ -307,6 +307,7 @@ inline constexpr Record kSortedSetCommands[] = {
      .categories = kSortedSet,
      .keys = "RO access @1 0:1:0",
      .handler = zrandmember,
+     .traits = kMayRefuse,
      .since = "6.2.0",
      .summary = "Returns randomly chosen members of a sorted set, optionally with their scores.",
      .complexity = "O(M log N), M: members returned, N: members of the set",

@@ -1,18 +1,43 @@
 #include "server/replica/clients/local_commands.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
 #include "server/commands/feature_level.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/clients/administration.h"
+#include "server/replica/local/handlers.h"
 #include "server/replica/local/local.h"
 
 namespace redraft::replica {
 
 using commands::Command;
 using commands::CommandId;
+
+namespace {
+
+// Returns true for a node-local command that Redis or Valkey runs in a transaction, and redraft does not.
+bool is_refused_by_exec(const Command& command, std::span<const std::string_view> arguments) {
+  constexpr auto kNames = std::to_array<std::string_view>(
+      {"cluster|addslots", "cluster|addslotsrange", "cluster|cancelslotmigrations", "cluster|delslots",
+       "cluster|delslotsrange", "cluster|flushslots", "cluster|forget", "cluster|getslotmigrations", "cluster|meet",
+       "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|set-config-epoch", "cluster|setslot",
+       "module|load", "module|loadex", "module|unload", "replicaof", "slaveof"});
+  if (command.where != commands::Where::kLocal) return false;
+  const auto has_word = [arguments](std::size_t at, std::initializer_list<std::string_view> words) {
+    return std::ranges::any_of(words, [&](auto word) { return commands::equals_ignoring_case(arguments[at], word); });
+  };
+  if (command.id == CommandId::kDebug)
+    return has_word(1, {"loadaof", "populate", "reload", "set-disable-deny-scripts"});
+  if (command.name == "script|debug") return has_word(2, {"sync", "yes"});
+  // With shards, the proxy puts this word in the place of OFF and SKIP.
+  if (command.id == CommandId::kClientReply) return has_word(2, {"not-in-multi"});
+  return std::ranges::contains(kNames, command.name);
+}
+
+}  // namespace
 
 namespace {
 
@@ -118,7 +143,9 @@ void LocalCommands::run_queued(Session* session, const Command& command, Argumen
   host_.pump();  // node-local commands do not yield to Raft themselves, and some scan every client
 }
 
-std::vector<std::string> LocalCommands::cluster_change(Session& session, const Command& command, Arguments arguments) {
+Result<std::vector<std::string>> LocalCommands::cluster_change(Session& session, const Command& command,
+                                                               Arguments arguments) {
+  if (is_refused_by_exec(command, arguments)) return invalid_input(local::kNotInTransaction);
   const bool may_change = command.id == CommandId::kAclSetuser || command.id == CommandId::kAclDeluser ||
                           command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet ||
                           (command.id == CommandId::kDebug && commands::equals_ignoring_case(arguments[1], "poison"));
@@ -128,6 +155,7 @@ std::vector<std::string> LocalCommands::cluster_change(Session& session, const C
   resp::Writer reply(unread, resp::Writer::Protocol::kResp2);
   local::LocalContext context{actions_, session, arguments, reply, command, true, &change};
   local::find_local(command.id)(context);
+  if (unread.starts_with('-' + std::string(local::kNotInTransaction))) return invalid_input(local::kNotInTransaction);
   return change;
 }
 

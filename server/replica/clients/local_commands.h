@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/result.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/local/actions.h"
@@ -24,9 +25,10 @@ class LocalCommands {
   // Runs a queued command when EXEC reaches it. `session` is null if the client is not connected to this node.
   void run_queued(Session* session, const commands::Command& command, Arguments arguments, resp::Writer& reply);
   // Returns the cluster-wide change that a transaction must queue in place of a command such as CONFIG SET or ACL
-  // SETUSER. The result is empty if the command itself is queued.
-  [[nodiscard]] std::vector<std::string> cluster_change(Session& session, const commands::Command& command,
-                                                        Arguments arguments);
+  // SETUSER. The result is empty if the command itself is queued. It is an error if EXEC would refuse the command,
+  // and the transaction would thus run only in part.
+  [[nodiscard]] Result<std::vector<std::string>> cluster_change(Session& session, const commands::Command& command,
+                                                                Arguments arguments);
   // Returns true for the node-local commands that every node runs when it applies their transaction, so that a stored
   // reply has theirs.
   [[nodiscard]] static bool runs_on_any_node(commands::CommandId id) {

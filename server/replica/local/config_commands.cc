@@ -233,7 +233,8 @@ void config_set(LocalContext& given) {
   const auto password = std::ranges::find(replicated, "requirepass", &std::pair<std::string, std::string>::first);
   if (password != replicated.end()) context.actions.password_requested(password->second);
   if (context.change != nullptr) {
-    if (replicated.size() != directives.size()) return;
+    if (replicated.empty()) return;
+    if (replicated.size() != directives.size()) return context.reply.error(kNotInTransaction);
     // Only the leader queues such a change, so this node knows the level of the transaction's entry.
     if (password != replicated.end() && has(Feature::kHashedRequirepass, context.actions.view().proposed_level)) {
       password->second = hashed_requirepass(password->second);

@@ -7,6 +7,7 @@
 #include "server/commands/memory/charged_execution.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/replicated.h"
 #include "server/commands/scripts.h"
 #include "server/commands/search/access.h"
@@ -284,6 +285,7 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     has_script = has_script || commands::is_script_call(header.id);
     has_local = has_local || command->where == commands::Where::kLocal;
     may_be_ended = may_be_ended || has_script ||
+                   (commands::may_refuse(*command) && commands::undoes_refusals(context)) ||
                    (is_bounded && follows_effect && commands::may_return_values(*command, arguments));
     follows_effect = follows_effect || has_effect(*command);
   }
@@ -327,8 +329,12 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     context.command = command;
     context.arguments = arguments;
     if (is_surrounded && !context.surroundings.enter_command(context)) break;
+    std::string refusal;
+    commands::collect_refusal(context, refusal);
     header.number == kForAllNodes ? run_change_for_all(context, *command, arguments)
                                   : run_queued(context, *command, arguments, memory_left);
+    context.refusal = nullptr;
+    if (!refusal.empty()) context.surroundings.abort_request('-' + refusal);
     if (is_surrounded) context.surroundings.leave_command(context);
     const std::string_view reply = std::string_view(context.reply.out()).substr(offset);
     if (!rehearses_) replies_.queued_ran(context, *command, arguments, reply);

@@ -210,7 +210,9 @@ class Expression::Parser {
   }
 
   Status parse_call(const std::string& name, std::size_t depth) {
-    if (name == "matched_terms") return invalid_at("ERR The function ", name, " is not supported");
+    if (name == "matched_terms") {
+      return Error{ErrorCode::kUnsupported, invalid_at("ERR The function ", name, " is not supported").message};
+    }
     const Function* const function = find_function(name);
     if (function == nullptr) return invalid_at("ERR Unknown function name ", name);
     std::size_t operands = 0;

@@ -230,10 +230,12 @@ TEST_F(SearchCommands, ATransactionSearchesItsOwnWrites) {
   auto replies = ask_all(*client_, {"MULTI", kAll, "EXEC"});
   EXPECT_EQ(found_keys(replies.back().elements.at(0)), KeySet{"d:1"});
   replies = ask_all(*client_, {"MULTI", "HSET d:2 t a", kAll, "FT.CREATE j SCHEMA t TAG", "DEL d:1",
-                               "FT.SEARCH j * NOCONTENT", "FT.AGGREGATE i * WITHCURSOR", "EXEC"});
+                               "FT.SEARCH j * NOCONTENT", "EXEC"});
   EXPECT_EQ(found_keys(replies.back().elements.at(1)), (KeySet{"d:1", "d:2"}));
   EXPECT_EQ(found_keys(replies.back().elements.at(4)), KeySet{"d:2"});
-  EXPECT_EQ(replies.back().elements.at(5).text, "ERR WITHCURSOR is not allowed inside a transaction or a script");
+  replies = ask_all(*client_, {"MULTI", "DEL d:2", "FT.AGGREGATE i * WITHCURSOR", "EXEC"});
+  EXPECT_EQ(replies.at(2).text, "ERR WITHCURSOR is not allowed inside a transaction or a script");
+  EXPECT_EQ(ask("EXISTS d:2"), ":1\r\n");
 }
 
 TEST_F(SearchCommands, OnlyAScriptThatDoesNotWriteMaySearch) {

@@ -95,7 +95,7 @@ class Definitions(IndexedTest, WithTools):
                 for commands in (transaction(words), transaction(("MSET", here, 1, there, 1), words),
                                  [("EVAL", "return redis.call(unpack(ARGV))", 0, *words)]):
                     replies = b"".join(reply.raw for reply in pipeline(connection, commands))
-                    self.assertRegex(replies, b"-ERR [^\r]*(several shards|not allowed from script)", commands)
+                    self.assertRegex(replies, b"ERR [^\r]*(several shards|not allowed from script)", commands)
             self.assertTrue(pipeline(connection, [("CLIENT", "ONCE", new_id()), drop])[-1].is_error)
         self.assert_indexes(*CREATE)
 

@@ -160,7 +160,7 @@ class DocumentRecipes(unittest.TestCase):
     @runs("bloom.md", "BF.RESERVE seen")
     @runs("json.md", "JSON.SET order:1")
     @runs("search.md", "FT.CREATE items")
-    @runs("redis-semantics.md", "MSET alice")
+    @runs("redis-semantics.md", "MSET alice", "EXISTS refused")
     def test_examples(self, *transcripts):
         with Cluster(1, options=("--cluster-enabled", "yes")) as cluster:
             for transcript in transcripts:

@@ -25,6 +25,7 @@ from shards.sharded import ask
 FIRST_SEED = int(os.environ.get("REDRAFT_SEED", 1))
 LONG = bool(os.environ.get("REDRAFT_LONG"))
 SEEDS = int(os.environ.get("REDRAFT_SEEDS", 100 if LONG else 1 if SANITIZED else 3))
+ABORTED = b"-EXECABORT Transaction discarded because of: "
 REQUESTS_PER_SEED = None if LONG else 400
 REQUESTS_PER_MOVE = 40
 REQUESTS_PER_CHECK = 250
@@ -129,6 +130,10 @@ class Generated(unittest.TestCase):
     def assert_equivalent(self, request, ours, expected):
         self.count += len(request.commands)
         self.history.append(f"{str(request)[:1500]} -> {str(expected)[:200]}")
+        # A refusal undoes a transaction only if it is logged, which one that only reads is across shards.
+        is_undone = isinstance(ours, bytes) and ours.startswith(ABORTED)
+        if is_undone and isinstance(expected, list) and b"-" + ours.removeprefix(ABORTED) in expected:
+            return
         if request.kind == "command":
             ours, expected = [ours], [expected]
         if isinstance(ours, list) and isinstance(expected, list) and len(ours) == len(expected):

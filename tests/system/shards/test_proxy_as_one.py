@@ -253,7 +253,7 @@ class ThreeShards(ProxyClients):
             self.assert_error(client.call(*words), b"several shards")
         for words in ("CLIENT", "KILL", "ID", 1), ("CLIENT", "PAUSE", 1), ("SLOWLOG", "LEN"), ("PUBSUB", "NUMPAT"):
             self.assert_error(pipeline(client, transaction(("INCR", self.keys[2]), words))[-1], b"EXECABORT")
-        self.assert_error(pipeline(client, transaction(("CLIENT", "REPLY", "OFF")))[-1].value[0], b"ERR")
+        self.assert_error(pipeline(client, transaction(("CLIENT", "REPLY", "OFF")))[-1], b"EXECABORT")
         for key in self.keys:
             self.assertEqual(client.ask("INCR", key), 1)
             self.assertIn(b"encoding:int", client.ask("DEBUG", "OBJECT", key))

@@ -9,6 +9,7 @@
 #include "resp/number.h"
 #include "server/commands/memory/memory_demand.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/commands/refusal.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/key_uses.h"
 #include "server/replica/clients/cross_shard/script_shares.h"
@@ -79,10 +80,10 @@ RequestConditions::RequestConditions(const Session& session, const Command& comm
                     : add_command(command, arguments, session.db, store::kNoShard, state);
   }
   const bool has_parts = plan.split || (plan.mixed && (is_transaction_ || returns_values_));
-  may_lack_memory_ = has_parts && (may_grow_ || returns_values_) && state.has(Feature::kMachineBudget);
+  may_fail_ = has_parts && (may_grow_ || returns_values_ || may_be_refused_) && state.has(Feature::kMachineBudget);
   const store::ShardState& shards = state.store()->shards();
   for (const auto& [shard, share] : plan.shares) {
-    if (!has_parts || (share.slots.empty() && !may_lack_memory_) || shard == shards.self) continue;
+    if (!has_parts || (share.slots.empty() && !may_fail_) || shard == shards.self) continue;
     PartWork work{.db = session.db};
     work.commands = plan.split ? plan.split->commands_of(shard) : plan.mixed->rehearsal_of(shard, shards, session.db);
     work.extension.given = true;
@@ -141,6 +142,8 @@ void RequestConditions::add_command(const Command& command, Arguments arguments,
   }
   const bool is_one_of_several = is_transaction_ || command.id == CommandId::kXreadgroup;
   returns_values_ = returns_values_ || (is_one_of_several && commands::may_return_values(command, arguments));
+  may_be_refused_ =
+      may_be_refused_ || (is_transaction_ && commands::may_refuse(command) && state.has(Feature::kWholeRefusals));
   if (!writes) return;
 
   std::set<ShardId> shards{shard};
@@ -196,7 +199,8 @@ bool RequestConditions::rejects_scripts(const CrossShardPlan& plan, const Attemp
 
 void RequestConditions::complete(CommitPlan& commit, const Attempts::Attempt& attempt) const {
   const bool gathers = commit.form == CommitPlan::Form::kGather || commit.form == CommitPlan::Form::kMixed;
-  commit.extension = {.given = true, .fingerprint = fingerprint_, .undoable = has_script_ || may_lack_memory_};
+  commit.extension = {
+      .given = true, .fingerprint = fingerprint_, .undoable = has_script_ || may_fail_ || may_be_refused_};
   for (const auto& [shard, part] : attempt.parts) {
     const Consent& consent = part.answer->consent;
     if (!consent.given) continue;

@@ -55,9 +55,10 @@ class RequestConditions {
   ShardId id_shard_ = store::kNoShard;
   bool is_transaction_ = false;
   bool has_script_ = false;
-  bool returns_values_ = false;   // the reply of one of several commands or pieces may be too large
-  bool may_lack_memory_ = false;  // a command of one part may get -OOM, so the parts are rehearsed
-  bool may_grow_ = false;         // by an amount that is not known in advance, and that maxmemory limits
+  bool returns_values_ = false;  // the reply of one of several commands or pieces may be too large
+  bool may_be_refused_ = false;  // a command of the transaction may fail where Redis runs it (refusal.h)
+  bool may_fail_ = false;        // a command of one part may get -OOM or be refused, so the parts are rehearsed
+  bool may_grow_ = false;        // by an amount that is not known in advance, and that maxmemory limits
   std::map<ShardId, Share> shares_;
 };
 

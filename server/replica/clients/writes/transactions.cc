@@ -11,6 +11,7 @@
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/read_meter.h"
 #include "server/commands/scripts.h"
+#include "server/commands/search/prepared_search.h"
 #include "server/replica/clients/administration.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/metrics/secrets.h"
@@ -117,12 +118,22 @@ bool Transactions::dispatch_watch(Session& session, const Command& command, Argu
 
 bool Transactions::queue(Session& session, const Command& command, Arguments arguments) {
   Transaction& transaction = session.transaction;
-  const std::vector<std::string> change = local_commands_.cluster_change(session, command, arguments);
+  const Result<std::vector<std::string>> checked = local_commands_.cluster_change(session, command, arguments);
+  if (!checked) return refusals_.refuse(session, &command, checked.error().message);
+  const std::vector<std::string>& change = *checked;
   if (!change.empty() && command.id != CommandId::kDebug && state_.store()->shards().several) {
     return refusals_.refuse(session, &command, "ERR Command not allowed inside a transaction with several shards");
   }
   if ((command.where != commands::Where::kLocal || !change.empty()) && !group_.leading()) {
     return redirects_.redirect_or_hold(session, command, arguments);
+  }
+  // One node alone runs a queued search, so its refusal could not undo the transaction.
+  if (commands::scans_index(command.id) && state_.store() != nullptr) {
+    const RunningRead check(group_.poison().reads(), command.id, session.db, arguments);
+    const std::string why = check.refused()
+                                ? std::string(PoisonReads::kError)
+                                : commands::refusal_of_queued_search(*state_.store(), command.id, arguments);
+    if (!why.empty()) return refusals_.refuse(session, &command, why);
   }
   transaction.demand.add(commands::memory_demand(command, arguments));
   if (command.where == commands::Where::kLeader)

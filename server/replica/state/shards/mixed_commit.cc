@@ -40,8 +40,9 @@ class MixedRun {
     }
   }
 
-  // Returns true if one command or piece can lack memory after others have run.
+  // Returns true if one command or piece can lack memory or be refused after others have run.
   [[nodiscard]] bool is_bounded() const {
+    if (is_transaction() && plan_.extension.undoable && outer_.has(Feature::kWholeRefusals)) return true;
     return (is_transaction() || plan_.command == commands::CommandId::kXreadgroup) && outer_.budget->active() &&
            outer_.has(Feature::kMachineBudget);
   }
@@ -97,6 +98,7 @@ class MixedRun {
     context.arguments = words;
     context.db = step_->db;
     context.may_block = false;
+    own_.collect_refusal(context);
     return inspect(context);
   }
 
@@ -247,6 +249,7 @@ class MixedRun {
     context.db = step.db;
     context.may_block = false;
     if (!checks_memory) context.budget = nullptr;
+    if (checks_memory) own_.collect_refusal(context);
     if (!borrowed_.enter_command(context)) return;
     const std::uint64_t bytes_max = step_memory_max(context, mirrored_bytes_);
     borrowed_.mirror([&] { commands::run_within(context, bytes_max, context.command->handler); });
@@ -346,8 +349,8 @@ bool ShardEntries::commit_mixed(commands::Context& context, const CommitPlan& pl
   for (const MixedStep& step : program->steps) {
     pace.step();
     run.run(step);
-    if (is_bounded && !own.shortage().empty()) borrowed.abort_request('-' + own.shortage());
-    if (&step != checked && (!is_bounded || own.shortage().empty())) continue;
+    if (is_bounded && !own.failure().empty()) borrowed.abort_request('-' + own.failure());
+    if (&step != checked && (!is_bounded || own.failure().empty())) continue;
     if (const std::string why = reason_to_undo(context, plan, borrowed); !why.empty()) {
       borrowed.undo();
       context.reply.error(why);

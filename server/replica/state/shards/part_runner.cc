@@ -58,6 +58,7 @@ void PartRunner::run_in(commands::Surroundings& surroundings, const PartStep& st
   ensure(surroundings.enter_command(context), "only a script can stop a request that has begun to run");
   const bool is_derived = step.kind == PartStep::Kind::kDerived;
   if (is_derived) context.budget = nullptr;  // the client has its reply, so no lack of memory may refuse the command
+  if (!is_derived) collect_refusal(context);
   const std::uint64_t bytes_max =
       was_rehearsed_ ? commands::kNoTransientMax : step_memory_max(context, writer_.nominal_size(first_));
   is_derived ? commands::execute(context) : state_.run_permitted_command(context, bytes_max);
@@ -70,7 +71,7 @@ void PartRunner::run_in(commands::Surroundings& surroundings, const PartStep& st
 }
 
 void PartRunner::note_shortage(std::string_view reply) {
-  if (reply.starts_with("-OOM ")) shortage_ = reply.substr(1, reply.find('\r') - 1);
+  if (reply.starts_with("-OOM ")) failure_ = reply.substr(1, reply.find('\r') - 1);
 }
 
 void PartRunner::end_trial() {

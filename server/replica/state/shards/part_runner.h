@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "server/commands/context.h"
+#include "server/commands/refusal.h"
 #include "server/replica/state/replies.h"
 #include "server/replica/state/shards/mixed_steps.h"
 
@@ -43,10 +44,12 @@ class PartRunner {
   [[nodiscard]] resp::Writer::Protocol protocol() const { return writer_.protocol(); }
   // Returns the database that the last command has left selected.
   [[nodiscard]] std::uint32_t db() const { return db_; }
-  // Records the reply for `shortage`, if it is -OOM.
+  // Records the reply for `failure`, if it is -OOM.
   void note_shortage(std::string_view reply);
-  // Returns the error of a command that has lacked memory, or an empty string.
-  [[nodiscard]] const std::string& shortage() const { return shortage_; }
+  // Records the refusal of the context's command for `failure`.
+  void collect_refusal(commands::Context& context) { commands::collect_refusal(context, failure_); }
+  // Returns the error of a command that has lacked memory or was refused (refusal.h), or an empty string.
+  [[nodiscard]] const std::string& failure() const { return failure_; }
   // Returns the replies as an array.
   [[nodiscard]] std::string take_replies();
 
@@ -59,7 +62,7 @@ class PartRunner {
   std::string replies_;
   resp::Writer writer_;
   resp::Writer::Deferred first_ = writer_.defer();
-  std::string shortage_;
+  std::string failure_;
   std::size_t count_ = 0;
   std::uint32_t db_;
   bool was_rehearsed_ = false;
