@@ -44,8 +44,7 @@ void memory_help(Context& context);
 void memory_usage(Context& context);
 
 inline constexpr std::string_view kSlowlogNote =
-    "Each node has its own slow log, which measures execution time without the wait for the commit. Scripts cannot "
-    "call it.";
+    "Each node has its own slow log, which measures execution time without the wait for the commit.";
 
 inline constexpr std::string_view kCommandlogNote =
     "A command of Valkey 8.1 that Redis lacks. Each node has its own logs.";
@@ -189,8 +188,7 @@ inline constexpr Record kMonitoringCommands[] = {
      .complexity = "O(1)",
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
      .arguments = "section?*:string",
-     .history = "7.0.0 Several sections in one call.",
-     .differs = "Scripts cannot call it."},
+     .history = "7.0.0 Several sections in one call."},
     {.id = CommandId{266},
      .name = "latency",
      .arity = -2,
@@ -280,8 +278,7 @@ inline constexpr Record kMonitoringCommands[] = {
      .handler = replica::local::lolwut,
      .since = "5.0.0",
      .summary = "Returns the redraft version and the Redis version that it is compatible with.",
-     .arguments = "version?:integer=VERSION",
-     .differs = "Scripts cannot call it."},
+     .arguments = "version?:integer=VERSION"},
     {.id = CommandId{289},
      .name = "memory",
      .arity = -2,

@@ -43,7 +43,7 @@ inline constexpr std::string_view kScriptLimitsNote =
     "A script that exceeds `script-steps-max` or `script-memory-max` fails and changes nothing. SCRIPT KILL stops only "
     "a script that has not written. By default, an endless script ends by itself within about a minute.";
 inline constexpr std::string_view kFunctionLimitsNote =
-    "Has the same limits as EVAL. A library's variables are reset before each call, so a counter kept in one always "
+    "Has the same limits as EVAL. A library's variables start afresh at each call, so a counter kept in one always "
     "returns 1.";
 
 inline constexpr Record kScriptingCommands[] = {
