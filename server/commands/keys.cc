@@ -154,14 +154,18 @@ void move(Context& context) {
 void randomkey(Context& context) {
   const std::uint64_t random = context.random.next();
   const store::Key* key = nullptr;
+  const auto take = [&](const store::Key& found) { key = &found; };
   if (reply_must_be_deterministic(context)) {
     // The first key from a random cursor on, wrapping around.
-    const auto take = [&](const store::Key& found) { key = &found; };
     scan_keys(context, random % store::ScanCursor{store::kSlotCount, 0}.number(), 1, take);
     if (key == nullptr) scan_keys(context, 0, 1, take);
   } else {
     key = context.store.random_key(context.db, random);
     context.work += store::kSlotCount / (1 + context.store.counts(context.db).keys);
+    // The sample may have only expired keys, and nil would say that the database is empty.
+    if (key == nullptr && context.has(Feature::kDeterministicKeyspace)) {
+      context.store.scan_sorted(context.db, 0, 1, context.breather, take);
+    }
   }
   key == nullptr ? context.reply.null() : context.reply.bulk(key->name());
 }
