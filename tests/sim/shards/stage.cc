@@ -4,7 +4,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/hex.h"
 #include "server/replica/disk/directory_report.h"
+#include "server/replica/lineage.h"
 #include "server/store/slot.h"
 #include "tests/sim/shards/scenarios.h"
 #include "tests/sim/shards/settle.h"
@@ -221,6 +223,10 @@ void Stage::take_down(Shard& shard) {
 void Stage::recover_alone(Node& node, bool reattaches) {
   replica::NewNames names{};
   for (std::uint8_t& byte : names) byte = static_cast<std::uint8_t>(random.below(256));
+  const Result<replica::DirectoryReport> report = replica::report_directory(node.files(), "/node");
+  require(report.ok() && report->identity, "a directory cannot be read");
+  replica::Lineage::of(to_hex(report->identity->cluster_id))
+      .name_successor(names, cluster.schedule.now_us() / 1000, std::nullopt);
   const Result<std::string> recovered =
       replica::force_new_cluster(node.files(), "/node", "simulated", names,
                                  reattaches ? replica::Takeover::kOfShard : replica::Takeover::kOfCluster);
