@@ -38,6 +38,9 @@ void answer_too_many(LocalContext& context, std::string_view container);
 // without; no cluster for one that came through a proxy port.
 [[nodiscard]] NodeView view_for(const LocalContext& context);
 [[nodiscard]] NodeView view_with_usage(const LocalContext& context);
+// Returns false for a proxied client. Its library would send reads to the followers, past the proxy, and get -MOVED.
+// INFO still counts them, because libraries pass that number to WAIT.
+[[nodiscard]] bool names_followers(const LocalContext& context);
 [[nodiscard]] const MemberView* member_of(const NodeView& view, std::uint64_t node);
 [[nodiscard]] const MemberView* self_of(const NodeView& view);
 

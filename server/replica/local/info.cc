@@ -354,7 +354,7 @@ void Info::replicas() {
   }
   number("connected_slaves", count);
   if (context_.actions.settings().values().needs_replicas()) number("min_slaves_good_slaves", view_.good_replicas);
-  text_ += lines;
+  if (names_followers(context_)) text_ += lines;
 }
 
 // As a replica of Redis shows its master; here it is the leader that has one (REPLICAOF), and stays a master to

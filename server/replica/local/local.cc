@@ -62,6 +62,10 @@ NodeView view_for(const LocalContext& context) {
   return view;
 }
 
+bool names_followers(const LocalContext& context) {
+  return !context.session.proxy.active;
+}
+
 NodeView view_with_usage(const LocalContext& context) {
   NodeView view = view_for(context);
   context.actions.add_usage(view);

@@ -99,6 +99,7 @@ void sentinel_replicas(LocalContext& context) {
   const NodeView view = view_for(context);
   const MemberView* leader = member_of(view, slot_owner(view));
   if (leader == nullptr) return context.reply.error("ERR No such master with that name");
+  if (!names_followers(context)) return context.reply.array(0);
   context.reply.array(view.members.size() - 1);
   for (const MemberView& member : view.members) {
     if (&member == leader) continue;

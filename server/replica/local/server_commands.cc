@@ -85,7 +85,7 @@ void role(LocalContext& context) {
     const resp::Writer::Deferred replicas = context.reply.defer();
     std::size_t count = 0;
     for (const MemberView& member : view.members) {
-      if (member.self || !member.link_up) continue;
+      if (member.self || !member.link_up || !names_followers(context)) continue;
       context.reply.array(3);
       context.reply.bulk(member.host);
       context.reply.bulk_integer(member.port);

@@ -7,12 +7,30 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parent))
 
-from cluster import Proxied, wait_for  # noqa: E402
+from cluster import Proxied, StandaloneProxy, wait_for  # noqa: E402
 from leaders import blocked_ids, transfer  # noqa: E402
 from resp import Connection  # noqa: E402
 
 
 class OneRedis(unittest.TestCase):
+    def test_followers_are_counted_for_wait_but_not_named(self):
+        """Lettuce sends reads to each slaveN of INFO, and Redisson passes connected_slaves to WAIT."""
+        cluster = self.enterContext(Proxied())
+        proxy, leader = self.enterContext(StandaloneProxy(cluster.nodes)), cluster.wait_leader()
+        for port in (proxy.port, leader.proxy_port, cluster.followers()[0].proxy_port):
+            with Connection(port) as client:
+                client.ask("MULTI")
+                for words in ("INFO", "replication"), ("ROLE",), ("SET", "key", 1):
+                    client.ask(*words)
+                info, role, _ = client.ask("EXEC")
+                for text in info, client.ask("INFO"), client.ask("INFO", "everything"):
+                    self.assertIn(b"\nrole:master\r\nconnected_slaves:2\r\n", text)
+                    self.assertNotRegex(text, rb"\nslave\d")
+                self.assertEqual([role[2], client.ask("ROLE")[2], client.ask("SENTINEL", "REPLICAS", "any")], [[]] * 3)
+                self.assertEqual(client.ask("WAIT", 2, 0), 2)
+        with leader.connect() as direct:
+            self.assertIn("slave1", direct.info("replication"))
+
     def test_no_maintenance_notifications(self):
         for enabled in "yes", "no":
             with Proxied(options=["--cluster-enabled", enabled]) as cluster:
