@@ -10,8 +10,9 @@ add_library(proxy_core
   relay/detour.cc relay/port_check.cc relay/relay.cc relay/route_race.cc
   routing/every_leader_request.cc routing/ordered_replies.cc routing/pipeline_batch.cc routing/request_groups.cc
   routing/request_router.cc routing/script_texts.cc routing/shard_connections.cc routing/shard_directory.cc
-  watch/leader_watch.cc watch/member_checks.cc watch/near_follower.cc watch/node_query.cc watch/shard_log.cc)
-target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy_protocol resp)
+  watch/group_history.cc watch/leader_watch.cc watch/member_checks.cc watch/near_follower.cc watch/node_query.cc
+  watch/shard_log.cc)
+target_link_libraries(proxy_core PUBLIC warnings basics commands multiplex proxy_protocol resp PRIVATE fmt::fmt)
 
 # The threads and sockets of the proxy port and of the relays.
 add_library(proxy proxy_port.cc socket_host.cc relay/relay_thread.cc)

@@ -40,6 +40,17 @@ void LeaderConnection::disconnect() {
   dial_.finish();
 }
 
+// A handshake in flight could still succeed, and the client would then stay with the replaced group.
+void LeaderConnection::shard_replaced() {
+  proxied_.shard_replaced();
+  if (proxied_.client().closing() || proxied_.handshake().term() != 0) return;
+  dial_.finish();
+  if (leader_ == nullptr) return;
+  leader_.reset();
+  end_.reset();
+  if (!proxied_.wants_another()) proxied_.lost();
+}
+
 void LeaderConnection::start() {
   connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
   proxied_.expect_term(attempt_term_);
@@ -160,6 +171,7 @@ void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> strea
   ensure(leader_ == nullptr, "a client has one stream to a shard at a time");
   leader_ = std::move(stream);
   leader_->set_owner(*this);
+  upstream_.has_served = true;
   end_.reset();
   if (!proof && dial_.address() == failed_address_) failure_ = {};
   trusted_ms_ = upstream_.host.now_ms();

@@ -50,6 +50,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   void update_stream();
   // Closes the stream for good. The leader is told that it can drop the session at once.
   void disconnect();
+  // Leaves the group that was this shard so far. Closes the client if that group has served it.
+  void shard_replaced();
 
  private:
   void on_data(std::string_view bytes) override;

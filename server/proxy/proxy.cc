@@ -79,7 +79,7 @@ void Proxy::tick() {
   advance_clients();
   if (upstream_.is_standalone()) choose_routes(upstream_.demand == Demand::kStalled);
   if (upstream_.is_standalone()) upstream_.report = describe();
-  watch_.tick();
+  watch_.tick(checks_.queries());
   if (upstream_.is_standalone()) checks_.tick(watch_.is_idle());
   check_leaders();
   upstream_.links.for_each([this](Link& link) { choose_follower(link); });
@@ -135,7 +135,7 @@ void Proxy::check_leaders() {
 // Returns what keeps the proxy from the leader of its own shard.
 std::string Proxy::check_own_leader() {
   if (!upstream_.is_standalone()) upstream_.links.to(kOwnShard, "").keep_up();
-  if (upstream_.is_standalone() && !upstream_.leader) {
+  if (upstream_.is_standalone() && (!upstream_.leader || watch_.refuses_group())) {
     return upstream_.trouble.reason.empty() ? "knows no leader" : "cannot use " + upstream_.trouble.reason;
   }
   if (!upstream_.leader || upstream_.leader->is_own_node) return {};

@@ -153,12 +153,16 @@ void ProxyClient::route_if_sharded() {
 
 // A client must notice that it would continue with other data, so it is closed if it has used the shard.
 void ProxyClient::shard_replaced(ShardId shard) {
-  if (shard == kOwnShard) own_.proxied().shard_replaced();
-  if (const auto other = others_.find(shard); other != others_.end()) other->second->proxied().shard_replaced();
+  if (shard == kOwnShard) own_.shard_replaced();
+  if (const auto other = others_.find(shard); other != others_.end()) other->second->shard_replaced();
   schedule();
 }
 
 void ProxyClient::hang_up() {
+  // A client that closes right after sending is served after CLIENT PAUSE, but only if it may still read.
+  for_each_leader([this](LeaderConnection& leader) {
+    if (leader.proxied().paused() && client_->peer_gave_up()) side().note_gave_up();
+  });
   if (side().half_closed()) return;
   if (router_) return side().hang_up(upstream_.host.now_ms());
   own_.proxied().hang_up();

@@ -47,6 +47,7 @@ struct Upstream {
   bool may_reroute = false;
   // Why no node of a standalone proxy answers. The reason reads "the node at ...: reason", and is empty if one does.
   Link::Failure trouble = {};
+  bool has_served = false;  // a client has had a stream to a node, so it may have seen the cluster's data
   std::uint64_t election_timeout_ms = 0;
   ShardDirectory routes = {};
   std::vector<ProxyClient*> scheduled = {};  // clients that had events in this event loop iteration

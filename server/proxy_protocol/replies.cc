@@ -3,8 +3,9 @@
 namespace redraft::protocol {
 namespace {
 
-constexpr std::size_t kViewElements = 10;
-constexpr std::size_t kViewElementsMin = 6;  // of release 0.5.0
+constexpr std::size_t kViewElements = 11;
+constexpr std::size_t kViewElementsWithRelays = 10;  // of release 0.6.0
+constexpr std::size_t kViewElementsMin = 6;          // of release 0.5.0
 
 std::string routes_to_line(const Routes& routes) {
   return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard",
@@ -55,6 +56,7 @@ void View::write(resp::Writer& reply) const {
   reply.integer(confirms_marks ? 1 : 0);
   reply.integer(static_cast<std::int64_t>(leader_round_trip_us));
   reply.integer(relays ? 1 : 0);
+  reply.bulk(replaced_groups);
 }
 
 std::optional<View> View::parse(const resp::Reply& reply) {
@@ -68,16 +70,17 @@ std::optional<View> View::parse(const resp::Reply& reply) {
   view.election_timeout_ms = static_cast<std::uint64_t>(parts[3].integer);
   view.is_home = parts[4].integer != 0;
   view.home_nodes = parts[5].text;
-  if (parts.size() < kViewElements) return view;
+  if (parts.size() < kViewElementsWithRelays) return view;
   view.live_members = parts[6].text;
   view.confirms_marks = parts[7].integer != 0;
   view.leader_round_trip_us = static_cast<std::uint64_t>(parts[8].integer);
   view.relays = parts[9].integer != 0;
+  if (parts.size() >= kViewElements) view.replaced_groups = parts[10].text;
   return view;
 }
 
 std::string_view View::home_group() const {
-  return is_home && !identities.empty() ? Identity::group_in(identities.front().text) : std::string_view();
+  return is_home ? group() : std::string_view();
 }
 
 }  // namespace redraft::protocol

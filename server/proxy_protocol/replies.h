@@ -92,6 +92,7 @@ struct Identity {
 
   [[nodiscard]] static std::uint32_t shard_in(std::string_view text);
   [[nodiscard]] static std::string_view group_in(std::string_view text) { return text.substr(text.rfind(':') + 1); }
+  [[nodiscard]] std::string_view group() const { return group_in(text); }
 };
 
 struct Routes {
@@ -138,9 +139,14 @@ struct View {
   bool confirms_marks = false;
   std::uint64_t leader_round_trip_us = 0;  // from the node; 0 if it leads, or does not know
   bool relays = false;                     // the node accepts OpenRelay
+  // The groups that the node's group has replaced while it had no other shards, separated by spaces. Release 0.6.0
+  // names none.
+  std::string replaced_groups;
 
   void write(resp::Writer& reply) const;
   [[nodiscard]] static std::optional<View> parse(const resp::Reply& reply);
+  // Returns the node's group, or an empty string if it has none.
+  [[nodiscard]] std::string_view group() const { return identities.empty() ? "" : identities.front().group(); }
   // Returns the node's group if that is the home shard, and otherwise an empty string.
   [[nodiscard]] std::string_view home_group() const;
 };

@@ -6,6 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "server/replica/state/shards/replaced_groups.h"
+
 namespace redraft::replica {
 namespace {
 
@@ -25,7 +27,8 @@ void ClusterView::describe(const Session& session, resp::Writer& reply) const {
                  .live_members = list_live_members(session),
                  .confirms_marks = confirms_marks(),
                  .leader_round_trip_us = leader_round_trip_us(),
-                 .relays = relays()}
+                 .relays = relays(),
+                 .replaced_groups = replaced_groups()}
       .write(reply);
 }
 
@@ -124,6 +127,11 @@ bool ClusterView::relays_to(const Session& session, std::string_view address) co
     const std::optional<ShardNetwork::Endpoint> leader = shard_network_.leader_of(shard);
     return leader && address == address_for(session, *leader);
   });
+}
+
+std::string ClusterView::replaced_groups() const {
+  const store::Store* const store = group_.state().store();
+  return store == nullptr ? "" : store->setting(kReplacedGroups).value_or("");
 }
 
 std::uint64_t ClusterView::leader_round_trip_us() const {

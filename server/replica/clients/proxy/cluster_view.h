@@ -38,6 +38,7 @@ class ClusterView {
   [[nodiscard]] std::string list_live_members(const Session& session) const;
   [[nodiscard]] bool confirms_marks() const;
   [[nodiscard]] bool relays() const;
+  [[nodiscard]] std::string replaced_groups() const;
   [[nodiscard]] std::uint64_t leader_round_trip_us() const;
   [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
 
