@@ -27,6 +27,9 @@ class ByteStream {
     virtual void on_data(std::string_view bytes) = 0;
     // Another end may follow kFinished.
     virtual void on_end(End end) = 0;
+    // The other side has closed or half-closed the stream while reading is paused. The remaining input and `on_end`
+    // follow when reading resumes. `gave_up` is false if that side may still wait for replies.
+    virtual void on_closed_unread(bool /*gave_up*/) {}
     // `unsent` has decreased, or a handshake has ended.
     virtual void on_written() = 0;
     // The proxy has sent this mark after all the data so far (docs/internals/decisions/0040-read-marks.md).
@@ -82,6 +85,8 @@ class Socket : public ByteStream {
   virtual void shrink_buffers() {}
   // Delivers the available input from outside the event loop.
   virtual void read_now() {}
+  // After the end of the input, returns true if the kernel knows that the other side waits for no reply.
+  [[nodiscard]] virtual bool peer_gave_up() const { return false; }
   [[nodiscard]] virtual bool in_handshake() const { return false; }
   // Returns why TLS has failed, or an empty string.
   [[nodiscard]] virtual std::string tls_error() const { return {}; }

@@ -105,6 +105,7 @@ class Multiplexer::Stream final : public ByteStream {
       if (unsent() > 0) owner().on_written();
       discard_output();
     }
+    if (!reading_) owner().on_closed_unread(end == End::kClosed);
     if (inbox_.empty()) deliver();
   }
 

@@ -12,6 +12,7 @@
 #include <chrono>
 
 #include "server/multiplex/frames.h"
+#include "server/net/peer_close.h"
 #include "server/net/say.h"
 
 namespace redraft::net {
@@ -98,6 +99,10 @@ PolledSocket::~PolledSocket() {
   if (lingers_) group_.lingering.add(std::move(fd_));
 }
 
+bool PolledSocket::peer_gave_up() const {
+  return has_given_up(fd_.get());
+}
+
 std::string PolledSocket::tls_error() const {
   const std::lock_guard lock(mutex_);
   return codec_ != nullptr ? codec_->error() : std::string();
@@ -114,7 +119,8 @@ void PolledSocket::end_if_untrusted(const tls::Context& context) {
 // ---- Events
 
 void PolledSocket::watch() {
-  const int wanted = (reading_ ? UV_READABLE : 0) | (unsent_ > 0 ? UV_WRITABLE : 0);
+  const int while_paused = has_seen_close_ ? 0 : UV_DISCONNECT;
+  const int wanted = (reading_ ? UV_READABLE : while_paused) | (unsent_ > 0 ? UV_WRITABLE : 0);
   if (std::exchange(watched_, wanted) == wanted) return;
   uv_poll_start(poll_.get(), wanted, [](uv_poll_t* poll, int status, int events) noexcept {
     auto* const self = static_cast<PolledSocket*>(poll->data);
@@ -131,6 +137,9 @@ void PolledSocket::on_events(int events) {
     owner().on_written();
   }
   if ((events & UV_READABLE) != 0) read_now();
+  if ((events & UV_DISCONNECT) != 0 && !std::exchange(has_seen_close_, true)) {
+    owner().on_closed_unread(peer_gave_up());
+  }
   watch();
 }
 
@@ -171,6 +180,7 @@ void PolledSocket::decrypt(std::string_view bytes) {
 }
 
 void PolledSocket::end_input(multiplex::End end) {
+  has_seen_close_ = true;
   read(false);
   owner().on_end(end);
 }

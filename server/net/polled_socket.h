@@ -78,6 +78,7 @@ class PolledSocket final : public multiplex::Socket {
   void linger() override { lingers_ = true; }
   void shrink_buffers() override;
   void read_now() override;
+  [[nodiscard]] bool peer_gave_up() const override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
   [[nodiscard]] std::string tls_error() const override;
   // Breaks the connection if no CA of `context` has signed the certificate of the other end.
@@ -104,6 +105,7 @@ class PolledSocket final : public multiplex::Socket {
   UniqueHandle<uv_poll_t> poll_;
   int watched_ = 0;
   bool reading_ = false;
+  bool has_seen_close_ = false;
   bool in_handshake_ = false;
   bool has_heartbeats_ = false;
   bool lingers_ = false;

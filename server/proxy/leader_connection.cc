@@ -210,6 +210,7 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !end_ && !reads() && !client_.unread()) leader_->report_queued();
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
+  watch_election();
   const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
   const bool is_due = !dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms;
   if (leader_ == nullptr && (late || is_due || has_newer_leader())) {
@@ -281,6 +282,22 @@ std::pair<ErrorCause, std::string> LeaderConnection::explain_outage() const {
   }
   const std::string& why = proxied_.handshake().down_reason();
   return {ErrorCause::kNoLeader, why.empty() ? no_leader : why};
+}
+
+// Keeps the requests of a client that has closed its connection from running after an election.
+void LeaderConnection::watch_election() {
+  const bool knows_none = !known_leader() && !upstream_.node_is_busy;
+  if (!proxied_.open()) {
+    const bool was_refused = leader_ == nullptr && !dial_.in_flight() && !proxied_.awaits_router();
+    if ((knows_none || was_refused) && now_ms_ > leaderless_ms_ + protocol::kHalfClosedWait_ms)
+      proxied_.note_leaderless();
+    return;
+  }
+  // A deposed leader holds the requests that it has, and would run them if it won again.
+  const bool may_be_held = knows_none && proxied_.awaits_reply() && !proxied_.transferring() && !proxied_.replicates();
+  if (may_be_held && client_.has_ended() && now_ms_ > proxied_.unanswered_since_ms() + protocol::kHalfClosedWait_ms) {
+    proxied_.lost();
+  }
 }
 
 // Abandons the stream to a leader that has been replaced. A hung leader may keep sending heartbeats, so the proxy

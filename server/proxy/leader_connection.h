@@ -33,6 +33,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
     virtual void close_now(const std::exception& error) = 0;
     [[nodiscard]] virtual bool unread() const = 0;
     [[nodiscard]] virtual bool is_between_requests() const = 0;
+    // Returns true if the client has closed or half-closed its connection.
+    [[nodiscard]] virtual bool has_ended() const = 0;
   };
 
   LeaderConnection(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream);
@@ -72,6 +74,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   void handle_lost_link(multiplex::End end);
   [[nodiscard]] std::pair<ErrorCause, std::string> explain_outage() const;
   [[nodiscard]] bool reads() const;
+  void watch_election();
   void watch_leader();
   void abandon_silent_leader();
   void connect(const std::string& leader);

@@ -65,6 +65,12 @@ void ProxyClient::on_end(multiplex::End end) {
   schedule();
 }
 
+void ProxyClient::on_closed_unread(bool gave_up) {
+  client_closed_ = true;
+  if (gave_up) side().note_gave_up();
+  schedule();
+}
+
 void ProxyClient::schedule() {
   has_events_ = true;
   schedule_write();
@@ -263,6 +269,8 @@ bool ProxyClient::takes_requests() const {
   if (client_ended_) return false;
   // A client may read its replies only after writing its whole pipeline.
   if (side().stopped() || side().closing()) return side().stopped();
+  // The end of the input must be seen before a leader runs any of it. The rest only moves here from the kernel.
+  if (client_closed_ && (side().gave_up() || lacks_leader())) return true;
   if (!memory_.requests().may_grow()) return false;
   std::size_t bytes_max = upstream_.memory.unanswered_max();
   // A request that cannot be sent is read to its end, so that it gets an error, or a disconnect can cancel it.

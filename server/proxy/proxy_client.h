@@ -51,6 +51,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
  private:
   void on_data(std::string_view bytes) override;
   void on_end(multiplex::End end) override;
+  void on_closed_unread(bool gave_up) override;
   void on_written() override;
   [[nodiscard]] std::size_t read_size_max() const override { return memory_.read_size_max(); }
 
@@ -60,6 +61,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool may_collect(const ProxiedConnection& connection) const override;
   void close_now(const std::exception& error) override;
   [[nodiscard]] bool unread() const override;
+  [[nodiscard]] bool has_ended() const override { return client_ended_; }
   [[nodiscard]] bool is_between_requests() const override {
     return router_ ? router_->is_between_requests() : own_.proxied().is_between_requests();
   }
@@ -92,9 +94,10 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   Upstream& upstream_;
   std::unique_ptr<multiplex::Socket> client_;
   bool scheduled_ = false;
-  bool has_events_ = false;    // `process` has more to do than to write messages
-  bool client_ended_ = false;  // the client will send no more input
-  bool client_gone_ = false;   // the client's socket has failed, so replies cannot be written to it
+  bool has_events_ = false;     // `process` has more to do than to write messages
+  bool client_closed_ = false;  // the kernel has all of the client's input, but not all of that may have been read
+  bool client_ended_ = false;   // the client will send no more input
+  bool client_gone_ = false;    // the client's socket has failed, so replies cannot be written to it
   bool done_ = false;
   bool is_active_ = false;  // the client has sent something since the last tick
   const ClientOrigin origin_;

@@ -160,6 +160,11 @@ struct BeginSession {
 
 // A client that disconnects within this time of its last request is assumed not to have waited for a reply.
 inline constexpr std::uint64_t kImmediateClose_ms = 20;
+// The requests of such a client wait this long for a leader, which is enough for a node's start or a planned transfer.
+inline constexpr std::uint64_t kHalfClosedWait_ms = 250;
+// Without a leader, a pipeline of short requests is read this far, so that a disconnect after it can cancel it. All
+// that is read may be refused at once, and redis-cli --pipe needs quadratic time for so many replies.
+inline constexpr std::size_t kLeaderlessReadAheadMax = std::size_t{8} << 20;
 
 struct Seen {
   static constexpr std::string_view kName = "SEEN";

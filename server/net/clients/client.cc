@@ -14,6 +14,7 @@
 
 #include "base/grow_buffer.h"
 #include "server/net/clock.h"
+#include "server/net/peer_close.h"
 #include "server/proxy_protocol/requests.h"
 
 namespace redraft::net {
@@ -67,6 +68,7 @@ Client::Client(ClientOwner& clients, std::unique_ptr<multiplex::ByteStream> stre
 
 void Client::pause(Pause reason) {
   pauses_ = static_cast<std::uint8_t>(pauses_ | static_cast<std::uint8_t>(reason));
+  if (socket_ != nullptr && reason != Pause::kScript) clients_.watch_for_close(*this);
   read_or_stop();
 }
 
@@ -197,10 +199,19 @@ void Client::take_sealed() {
 // abandoned. So is one that CLIENT PAUSE or an election holds, if its client has waited for it and may send it again.
 void Client::hang_up() {
   // A proxy closes a stream with unanswered requests only if their client has given up.
-  gave_up_ = (on_link() && session_.write_failed) ||
+  gave_up_ = gave_up_ || (on_link() && session_.write_failed) ||
              read_monotonic_us() / 1000 > session_.active_ms + protocol::kImmediateClose_ms;
+  if (socket_ != nullptr && session_.held(replica::Hold::kClientPause))
+    gave_up_ = gave_up_ || has_given_up(descriptor());
   session_.half_closed = session_.notify_host_after_input = true;
   read_or_stop();
+  clients_.output_ready(*this);
+}
+
+void Client::on_closed_unread(bool gave_up) {
+  if (session_.half_closed) return;
+  closed_unread_ = session_.notify_host_after_input = true;
+  gave_up_ = gave_up_ || gave_up;
   clients_.output_ready(*this);
 }
 
@@ -211,6 +222,8 @@ void Client::lose_reader() {
 
 bool Client::finished() const {
   if (closing_ && session_.write_failed) return true;  // the remaining output cannot be delivered
+  // The client has gone, and the start of its pipeline was refused for lack of a leader. The rest must not run either.
+  if (session_.write_failed && session_.arrivals.refuses_pipeline() && session_.pending.empty()) return true;
   if (!all_written()) return false;
   if (closing_) return true;
   if (!session_.half_closed) return false;
@@ -254,6 +267,7 @@ void Client::shrink_buffers() {
 }
 
 void Client::flush() {
+  if (closed_unread_) read_or_stop();
   if (stream_ != nullptr) return flush_to_stream();
   if (on_io_thread()) return flush_to_io_thread();
   if (closed() || session_.output_at_host > 0) return;

@@ -37,6 +37,8 @@ class ClientOwner {
   // (architecture, "Backpressure"). While all clients together exceed client-memory-max, clients with long incomplete
   // requests are read one at a time.
   virtual void check_input(Client& client) = 0;
+  // Has `Client::on_closed_unread` called when the client closes its socket, which is no longer read.
+  virtual void watch_for_close(Client& client) = 0;
   // Closes a client after an error that affects only that client, and logs the reason.
   virtual void give_up(Client& client, std::string_view why) = 0;
   // Closes a client immediately and discards its unsent replies.
@@ -80,6 +82,8 @@ class Client final : private multiplex::ByteStream::Owner {
   void read_now();
   [[nodiscard]] bool reading() const { return reading_; }
   [[nodiscard]] int descriptor() const { return session_.address().fd; }
+  // Records that the client has closed or half-closed its connection, although not all of its input has been read.
+  void on_closed_unread(bool gave_up) override;
   // Stops reading, unless the session is dismissed. The connection is closed once all output has been written.
   void close_after_output();
   // Closes the socket immediately. `Clients` notifies the replica later.
@@ -127,6 +131,7 @@ class Client final : private multiplex::ByteStream::Owner {
   // The following members are bookkeeping for the class `Clients`.
   std::size_t* count = nullptr;  // the count for maxclients that includes this client, if there is one
   bool queued_for_flush = false;
+  bool is_watched_for_close = false;
   std::size_t counted_bytes = 0;  // this client's unparsed input bytes, as last added to the total of all clients
   std::size_t kept_bytes = 0;     // capacity of the large output buffer that this client may keep while it is empty
   std::size_t counted_unsent = 0;
@@ -159,7 +164,11 @@ class Client final : private multiplex::ByteStream::Owner {
   void lose_reader();
   void read_or_stop();
   [[nodiscard]] bool takes_input() const { return !closing_ || session_.held(replica::Hold::kLeaving); }
-  [[nodiscard]] bool wants_input() const { return pauses_ == 0 && takes_input() && !session_.half_closed; }
+  // The end of the input must be seen before a request that waits can run. The rest only moves here from the kernel.
+  [[nodiscard]] bool reads_to_end() const { return closed_unread_ && can_abandon() && !paused(Pause::kScript); }
+  [[nodiscard]] bool wants_input() const {
+    return (pauses_ == 0 || reads_to_end()) && takes_input() && !session_.half_closed;
+  }
   [[nodiscard]] std::size_t unsent_in_session() const { return session_.output().size() - session_.output_sent; }
   void wrote(std::size_t size);
   void keep_output();
@@ -187,6 +196,7 @@ class Client final : private multiplex::ByteStream::Owner {
   bool reading_ = false;
   bool allocating_ = false;
   bool closing_ = false;  // `close_after_output` has been called
+  bool closed_unread_ = false;
   bool gave_up_ = false;  // it has half-closed after waiting for a reply, and not right after sending
 };
 

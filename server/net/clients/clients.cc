@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "server/net/clients/client_address.h"
+#include "server/net/clients/rejections.h"
 #include "server/net/listener.h"
 #include "server/net/process.h"
 #include "server/net/say.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::net {
 namespace {
@@ -17,8 +19,7 @@ namespace {
 // Pause reading from a client whose next request has to wait once it has this many unparsed bytes. The limit does not
 // apply to a request that is merely incomplete.
 constexpr std::size_t kHeldInputMax = std::size_t{1} << 20;
-// Without a leader, a pipeline of such requests is never read further than that. All that is read may be refused at
-// once, and redis-cli --pipe needs quadratic time for so many replies.
+// Without a leader, a pipeline of such requests is read no further than protocol::kLeaderlessReadAheadMax.
 constexpr std::size_t kShortRequestMax = 256;
 
 // These apply while the unparsed input of all clients exceeds client-memory-max. Clients with at most kCrowdInputMin
@@ -39,21 +40,6 @@ constexpr std::size_t kWorkPerBreath = 256 * kWorkOfAWrite;
 
 // The size of the ciphertext buffer that all TLS clients share, and so the limit on one read from a TLS client.
 constexpr std::size_t kSealedInput = std::size_t{256} << 10;
-
-constexpr std::string_view kTooManyClients = "-ERR max number of clients reached\r\n";
-// Redis's protected-mode error, copied word for word because tools and people recognise it.
-constexpr std::string_view kProtected =
-    "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "
-    "default user. In this mode connections are only accepted from the loopback interface. If you want to connect from "
-    "external computers to Redis you may adopt one of the following solutions: 1) Just disable protected mode sending "
-    "the command 'CONFIG SET protected-mode no' from the loopback interface by connecting to Redis from the same host "
-    "the server is running, however MAKE SURE Redis is not publicly accessible from internet if you do so. Use CONFIG "
-    "REWRITE to make this change permanent. 2) Alternatively you can just disable the protected mode by editing the "
-    "Redis configuration file, and setting the protected mode option to 'no', and then restarting the server. 3) If "
-    "you "
-    "started the server manually just for testing, restart it with the '--protected-mode no' option. 4) Set up an "
-    "authentication password for the default user. NOTE: You only need to do one of the above things in order for the "
-    "server to start accepting connections from the outside.\r\n";
 
 }  // namespace
 
@@ -202,8 +188,9 @@ bool Clients::is_full(const Client& client) const {
   // A disconnect arrives after all of the client's input, and must be noticed before the waiting request runs.
   const bool risks_many_errors =
       client.session().held(replica::Hold::kNoLeader) && client.session().parser.consumed() <= kShortRequestMax;
-  if (client.can_abandon() && !risks_many_errors && unparsed_bytes_ <= sink_.buffer_bytes_max() / 2) {
-    held_max = std::max<std::size_t>(held_max, settings_.client_query_buffer_limit / 2);
+  if (client.can_abandon() && unparsed_bytes_ <= sink_.buffer_bytes_max() / 2) {
+    const std::size_t ahead_max = risks_many_errors ? protocol::kLeaderlessReadAheadMax : SIZE_MAX;
+    held_max = std::max(held_max, std::min<std::size_t>(ahead_max, settings_.client_query_buffer_limit / 2));
   }
   return is_crowded(client) || client.unparsed_bytes() > (unread ? settings_.client_memory_max : held_max);
 }
@@ -212,6 +199,18 @@ void Clients::resume_full(Client& client) {
   if (!client.paused(Client::Pause::kFull) || is_full(client)) return;
   client.session().notify_host_after_input = client.session().half_closed;
   client.resume(Client::Pause::kFull);
+}
+
+// If the watch fails, the close is seen only at the end of the input, and the client's next pause tries again.
+void Clients::watch_for_close(Client& client) {
+  if (client.is_watched_for_close) return;
+  client.is_watched_for_close = close_watch_.add(client.loop(), client.descriptor(), client.number());
+}
+
+void Clients::report_close(std::uint64_t number) {
+  sink_.begin_turn();
+  const auto found = by_number_.find(number);
+  if (found != by_number_.end()) found->second->on_closed_unread(has_given_up(found->second->descriptor()));
 }
 
 // Detects a deadlocked client: its requests wait until it reads replies, but it apparently reads only after sending
@@ -506,6 +505,7 @@ void Clients::close_all() {
   for (const auto& [number, client] : by_number_) client->session().host_client = nullptr;
   by_number_.clear();
   links_.clear();
+  close_watch_.clear();
   socket_count_ = stream_count_ = 0;
 }
 

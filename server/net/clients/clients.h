@@ -19,6 +19,7 @@
 #include "server/net/clients/client_sink.h"
 #include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
+#include "server/net/peer_close.h"
 #include "server/net/polled_socket.h"
 
 namespace redraft::net {
@@ -107,6 +108,7 @@ class Clients final : public ClientOwner {
   void count_unsent(Client& client) override;
   [[nodiscard]] io::Threads& threads() override { return io_.threads(); }
   void check_input(Client& client) override;
+  void watch_for_close(Client& client) override;
   void give_up(Client& client, std::string_view why) override;
   void drop(Client& client) override;
   [[nodiscard]] bool may_keep_output(Client& client, std::size_t capacity) override;
@@ -130,6 +132,7 @@ class Clients final : public ClientOwner {
   [[nodiscard]] bool is_crowded(const Client& client) const;
   [[nodiscard]] bool is_full(const Client& client) const;
   void resume_full(Client& client);
+  void report_close(std::uint64_t number);
   [[nodiscard]] bool is_stuck(Client& client);
   void count_input(Client& client);
   void hold_back(Client& client);
@@ -147,6 +150,7 @@ class Clients final : public ClientOwner {
   const replica::Values& settings_;
   SocketGroup link_sockets_{[this] { sink_.begin_turn(); }};
   multiplex::AcceptedLinks links_;
+  CloseWatch close_watch_{[this](std::uint64_t number) { report_close(number); }};
   std::unordered_map<std::uint64_t, std::unique_ptr<Client>> by_number_;
   // maxclients applies to each of these counts.
   std::size_t socket_count_ = 0;

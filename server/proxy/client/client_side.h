@@ -59,7 +59,7 @@ class ClientSide {
     gave_up_ = gave_up_ || now_ms > input_ms_ + protocol::kImmediateClose_ms;
   }
   [[nodiscard]] bool half_closed() const { return half_closed_; }
-  // For the router, which keeps its connections open after the client has closed.
+  // For a close that is known before the end of the input, and for the router, which keeps its connections open.
   void note_gave_up() { gave_up_ = true; }
   // Returns true if the client has closed after waiting for a reply. It may have made a newer write elsewhere since.
   [[nodiscard]] bool gave_up() const { return gave_up_; }

@@ -64,7 +64,9 @@ bool ProxiedConnection::sent_all() const {
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
-  if (!open() && (searching() || !knows_leader) && requests_.unanswered().size() > kLeaderlessMax) {
+  // After the first error, a client that disconnects resets the connection, which needs no reading to be seen.
+  const std::size_t ahead_max = has_refused_ ? kLeaderlessMax : protocol::kLeaderlessReadAheadMax;
+  if (!open() && (searching() || !knows_leader) && requests_.unanswered().size() > ahead_max) {
     if (begins_with_many_short_requests(requests_.unanswered())) return true;
   }
   const bool much = requests_.unanswered().size() > std::max(bytes_max, std::min(read_to_refuse_, kLongMessage));

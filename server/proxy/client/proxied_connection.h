@@ -176,6 +176,10 @@ class ProxiedConnection {
   void resume_replay();
   // Records that the link to the leader is failing.
   void note_cut_off();
+  // The same for an election that takes its time, unless it belongs to a planned transfer.
+  void note_leaderless() {
+    if (departure_ != Departure::kPlanned) note_cut_off();
+  }
 
   // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of the output.
   struct Output {
@@ -225,6 +229,8 @@ class ProxiedConnection {
   [[nodiscard]] const ConnectionState& state() const { return answered_; }
   [[nodiscard]] bool authenticated() const { return handshake_.needs_no_password() || answered_.logged_in(); }
   [[nodiscard]] bool searching() const { return phase_ == Phase::kLeft || phase_ == Phase::kSearching; }
+  // Returns true if the leader has reported that CLIENT PAUSE holds the oldest request.
+  [[nodiscard]] bool paused() const { return stream_.paused; }
   // Returns true if the leader has reported that the oldest request has blocked.
   [[nodiscard]] bool blocked() const { return oldest_.blocked; }
   [[nodiscard]] const IdResends& id_resends() const { return ids_; }

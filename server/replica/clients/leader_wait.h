@@ -11,6 +11,8 @@
 namespace redraft::replica {
 
 // Holds sessions whose next request needs a leader while none is known (Hold::kNoLeader), for at most leaderless-wait.
+// A client that has half-closed its connection waits only for a moment: it may have gone, and its writes must not run
+// after those that it makes later.
 class LeaderWait {
  public:
   LeaderWait(const ClientServices& services, ReadyQueue& ready);
@@ -35,12 +37,15 @@ class LeaderWait {
   }
 
  private:
+  void release_half_closed();
+
   const Settings& settings_;
   const Time& now_;
   Sessions& sessions_;
   ReadyQueue& ready_;
 
   std::multimap<std::uint64_t, SessionId> parked_;  // the held sessions, by the time at which they stop waiting
+  std::uint64_t checked_us_ = 0;                    // when `release_half_closed` last ran
   std::optional<std::uint64_t> leader_lost_us_;     // since when this node has known no leader
 };
 

@@ -45,7 +45,7 @@ class Leaderless(unittest.TestCase):
                     requests, sent = command("SET", "k", "v") * 1000, 0
                     while not select.select([client.socket], [client.socket], [], 60)[0]:
                         sent += client.socket.send(requests[sent % len(requests):])
-                    self.assertLess(sent, 12 << 20)
+                    self.assertLess(sent, 24 << 20)  # 8 MiB, and the receive buffer that has grown meanwhile
 
     def test_redis_cli_pipe_finishes_and_a_connection_works_again_with_a_leader(self):
         pipeline = (command("SET", "k", "v") + command("GET", "k")) * 20_000
