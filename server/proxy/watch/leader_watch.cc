@@ -146,13 +146,11 @@ std::string_view LeaderWatch::why_not_followed(const View& view) const {
   const GroupHistory::Standing standing = history_.standing_of(view.group());
   if (standing == GroupHistory::Standing::kReplaced) {
     return "it belongs to a group that was replaced or removed. Start the nodes that have replaced it, or restart the "
-           "proxy to go "
-           "back to the old data";
+           "proxy to go back to the old data";
   }
   if (standing == GroupHistory::Standing::kUnrelated && upstream_.has_served) {
     return "it belongs to another cluster than the one that this proxy has served. Bring back or restore that "
-           "cluster's "
-           "data, or restart the proxy to use the new one";
+           "cluster's data, or restart the proxy to use the new one";
   }
   return {};
 }
