@@ -49,6 +49,19 @@ TEST(SearchIndexes, BecomeCommands) {
                   "FT.ALIASUPDATE current shop", "FT.CREATE places ON HASH PREFIX 1  SCHEMA at GEO NOINDEX"));
 }
 
+TEST(SearchIndexes, KeepOrReportTheTuningOfAGraph) {
+  const auto lines = [](const std::string& tuning) {
+    return index_lines("ft_index0", 25,
+                       "1 1 ~i 83 1 ~v 0 16 0 -1 8 2 1 0 0 2 1 " + tuning + " ~HASH 1 ~p 0 0 0 0 1.0 0 0 -1 0");
+  };
+  EXPECT_THAT(lines("0 32 100 20 0.01"), ElementsAre(HasSubstr("M 32 EF_CONSTRUCTION 100 EF_RUNTIME 20")));
+  EXPECT_THAT(lines("0 32 100"), ElementsAre(HasSubstr("cannot read M"), HasSubstr("HNSW 6")));
+}
+
+TEST(SearchIndexes, SpellingDictionariesAreReported) {
+  EXPECT_THAT(index_lines("scdtype00", 1, "2 1 ~words 1 ~colour 1.0"), ElementsAre(HasSubstr("dictionaries")));
+}
+
 TEST(SearchIndexes, OlderVersionsLackSomePieces) {
   EXPECT_THAT(index_lines("ft_index0", 17,
                           "1 1 ~i 339 1 ~t 8 0 -1 0 '; ~HASH 1 ~p 0 1 ~__language 1 ~s 0 0.5 0 1 ~a 1 ~0 -1 0"),

@@ -32,6 +32,7 @@ enum IndexVersion : std::uint8_t {
   kVersionOfMultiVectors = 21,
   kVersionOfCoordinateSystems = 23,
   kVersionOfIndexAll = 24,
+  kVersionWithoutCapacity = 25,
   kNewestIndexVersion = 27,
 };
 enum IndexFlag : std::uint16_t { kHasStopWords = 0x8, kHasSynonyms = 0x100, kIsTemporary = 0x200 };
@@ -106,7 +107,7 @@ class IndexReader {
   }
 
   void read_index() {
-    const std::string name = read_text();
+    const std::string name = name_ = read_text();
     const std::uint64_t flags = from_.integer();
     IndexWords schema{"SCHEMA"};
     for (std::uint64_t left = from_.count(); left > 0 && from_.ok(); --left) read_field(schema);
@@ -218,9 +219,12 @@ class IndexReader {
     while (from_.at_integer() || from_.peek() == Piece::kDouble) {
       from_.at_integer() ? tuning.push_back(from_.integer()) : static_cast<void>(from_.number());
     }
-    // The tuning is kept only where its layout is known. The defaults apply otherwise.
-    const std::size_t first = version_ >= kVersionOfMultiVectors ? 2 : 1;
-    const bool is_tuned = algorithm == kHnsw && version_ <= kVersionOfIndexAll && tuning.size() == first + 3;
+    // Depending on the version, a flag for several vectors and the initial capacity precede the tuning.
+    const std::size_t first = version_ >= kVersionOfMultiVectors && version_ < kVersionWithoutCapacity ? 2 : 1;
+    const bool is_tuned = algorithm == kHnsw && tuning.size() == first + 3;
+    if (algorithm == kHnsw && !is_tuned) {
+      records_.push_back({.index = name_, .warning = "cannot read M, EF_CONSTRUCTION and EF_RUNTIME of the index"});
+    }
     append_words(to, {"VECTOR", algorithm == kHnsw ? "HNSW" : "FLAT", is_tuned ? "12" : "6", "TYPE",
                       kVectorElements[element].name, "DIM", std::to_string(dimension), "DISTANCE_METRIC",
                       kVectorMetrics[metric]});
@@ -234,6 +238,7 @@ class IndexReader {
   PieceReader from_;
   std::uint64_t version_;
   std::string scratch_;
+  std::string name_;  // of the index that is being read
   std::vector<IndexRecord> records_;
 };
 
@@ -245,6 +250,12 @@ std::vector<IndexRecord> read_module_indexes(Reader& from) {
   if (!skip_module_pieces(from)) return {};
   // This module saves data only if it has indexes.
   if (id.name == "Vk-Search") return {{.index = kAllIndexes, .warning = "valkey-search indexes are not supported"}};
+  // This record begins with the number of spelling dictionaries, after the phase of the save.
+  if (PieceReader dictionaries(definitions); id.name == "scdtype00") {
+    static_cast<void>(dictionaries.integer());
+    if (!dictionaries.at_integer() || dictionaries.integer() == 0) return {};
+    return {{.index = kAllIndexes, .warning = "spelling dictionaries are not supported: remove them with FT.DICTDEL"}};
+  }
   if (id.name != "ft_index0") return {};
   definitions.limit_memory(kDefinitionBytesMax);
   if (auto records = IndexReader(definitions, id.version).read_all()) return std::move(*records);
