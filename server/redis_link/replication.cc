@@ -99,6 +99,9 @@ Result<bool> Replication::synchronize() {
   if (!info) return info.error();
   if (Status other = check_other_cluster(own_id_, http::Info(*info).text("master_replid")); !other)
     return other.error();
+  const auto bloom_settings = source_.settings(BloomDefaults::kPattern);
+  if (!bloom_settings) return bloom_settings.error();
+  bloom_defaults_ = BloomDefaults(*bloom_settings);
   const bool has_position = position_.has_value();
   const Result<bool> rdb_only =
       !has_position && http::Info(*info).text("repl_backlog_active") == "0" ? detach_if_idle() : false;
@@ -290,7 +293,8 @@ Status Replication::process_command(std::span<const std::string_view> words, std
   } else if (batch_.empty()) {
     batch_.begin(position_->db);
   }
-  const std::optional<std::vector<std::string_view>> renamed = public_search_command(words);
+  std::optional<std::vector<std::string_view>> renamed = public_search_command(words);
+  if (!renamed) renamed = bloom_defaults_.apply(words);
   batch_.add(renamed ? encode_request(*renamed) : std::string(request));
   return Done{};
 }

@@ -13,6 +13,7 @@
 #include "resp/parser.h"
 #include "server/client/blocking_client.h"
 #include "server/redis_link/batch.h"
+#include "server/redis_link/bloom_defaults.h"
 #include "server/redis_link/rdb_file.h"
 #include "server/redis_link/source.h"
 #include "server/replica/source_view.h"
@@ -68,6 +69,7 @@ class Replication {
   std::string own_id_;                      // this cluster's master_replid
   std::string logged_position_;             // the position that the Raft log has, as text
   std::optional<StreamPosition> position_;  // the position up to which the stream was read
+  BloomDefaults bloom_defaults_;
   Batch batch_;
   resp::RequestParser parser_ = resp::RequestParser::without_limits();
   std::string input_;

@@ -124,6 +124,22 @@ Result<std::string> Source::info(std::string_view section) {
   return text;
 }
 
+Result<std::map<std::string, std::string>> Source::settings(std::string_view pattern) {
+  const Result<std::string> first = call({"CONFIG", "GET", pattern});
+  if (!first) return first.error();
+  const std::uint64_t count =
+      first->starts_with("*") ? resp::parse_uint64(std::string_view(*first).substr(1)).value_or(0) : 0;
+  std::map<std::string, std::string> settings;
+  std::string name;
+  for (std::uint64_t i = 0; i < count; ++i) {
+    Result<std::string> text = read_line();  // the length
+    if (text) text = *text == "$0" ? Result<std::string>(std::string()) : read_line();
+    if (!text) return text.error();
+    (i % 2 == 0 ? name : settings[name]) = *text;
+  }
+  return settings;
+}
+
 Result<bool> Source::request_rdb_only() {
   const Result<std::string> reply = call({"REPLCONF", "rdb-only", "1"});
   if (!reply) return reply.error();

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -44,6 +45,9 @@ class Source {
   [[nodiscard]] Status connect();
   // Returns a section of the source's INFO, or an empty string if masteruser may not run INFO.
   [[nodiscard]] Result<std::string> info(std::string_view section);
+  // Returns the directives that match a pattern, or none if masteruser may not run CONFIG. Requires that none of them
+  // has a line break in its value.
+  [[nodiscard]] Result<std::map<std::string, std::string>> settings(std::string_view pattern);
   // Asks the source to close the connection after the RDB file. Returns false if the source refuses, as Redis before
   // 6.2 does.
   [[nodiscard]] Result<bool> request_rdb_only();

@@ -163,6 +163,24 @@ class Modules(unittest.TestCase):
         self.assertEqual(self.node.ask("FT.SEARCH", "digits", "@n:[3 3] @c:{blue}", "NOCONTENT"), [1, b"doc:2"])
         self.assertEqual(self.node.ask("BF.CARD", "seen"), 3)
 
+    def test_a_new_filter_has_the_defaults_of_the_source(self):
+        stream = b"".join(command(*words.split()) for words in (
+            "SELECT 0", "BF.ADD one a", "BF.MADD many a b", "BF.INSERT own CAPACITY 7 ITEMS a",
+            "BF.RESERVE sized 0.1 9"))
+        settings = command("bf-initial-size", 5000, "bf-error-rate", "0.010000", "bf-expansion-factor", 4)
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(30)
+            self.node.ask("REPLICAOF", *listener.getsockname())
+            with listener.accept()[0] as link:
+                link.settimeout(30)
+                while b"PSYNC" not in (request := link.recv(1000)):
+                    link.sendall(settings if b"bf-*" in request else b"+OK\r\n")
+                link.sendall(b"+FULLRESYNC %b 0\r\n$%d\r\n%b" % (b"a" * 40, len(dump()), dump()) + stream)
+                wait_for(lambda: self.node.info("replication")["slave_repl_offset"] == str(len(stream)), "the stream")
+        for key, capacity, items in ("one", 5000, 1), ("many", 5000, 2), ("own", 7, 1), ("sized", 9, 0):
+            self.assertEqual([self.node.ask("BF.INFO", key, name) for name in ("CAPACITY", "EXPANSION", "ITEMS")],
+                             [[capacity], [4], [items]])
+
     def test_a_replica_receives_the_dump_and_the_commands(self):
         self.assertEqual(self.load(STACK_DUMP), (0, ""))
         replica, _ = self.start_node()
