@@ -18,9 +18,8 @@ enum class Effect : std::uint8_t {
   kPoppedMany,
   kMoved,
   kRandom,         // send SREM of the members in the reply
-  kFloat,          // send the sum as text, because a replica might round it differently
-  kFields,         // send the new values of the named fields
-  kDeletedFields,  // send HDEL of those named fields that no longer exist
+  kFields,         // send the new values and TTLs of the named fields
+  kDeletedFields,  // send HDEL of those named fields that no longer exist, and the TTLs of the others
   kHyperLogLog,    // send unchanged if the replica will choose the same HyperLogLog encoding
   kEntry,
   kTrimmed,

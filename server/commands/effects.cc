@@ -6,7 +6,10 @@
 #include "resp/reply_reader.h"
 #include "server/commands/arguments.h"
 #include "server/commands/rdb/values.h"
+#include "server/search/definition.h"
+#include "server/search/registry.h"
 #include "server/store/breather.h"
+#include "server/store/stream.h"
 
 namespace redraft::commands {
 namespace {
@@ -26,9 +29,20 @@ std::string_view pop_of(std::string_view name, std::string_view side) {
   }
 }
 
+std::string payload_of(const store::Store& store, const store::Key& key, std::uint16_t version_max) {
+  std::string payload;
+  store::NoBreather nobody;
+  rdb::seal_payload(payload, rdb::save_value(store, key, payload, nobody, version_max));
+  return payload;
+}
+
 }  // namespace
 
 void Effects::begin(store::Store& store) {
+  if (!watching()) {
+    guards_field_ttls_ = false;
+    extras_ = 0;
+  }
   store_ = &store;
   store.observe_effects(this);
   roll_back({});
@@ -76,7 +90,14 @@ void Effects::ran(Context& context, std::size_t reply_begin) {
 }
 
 void Effects::put_handler_effects() {
-  for (const auto& [db, words] : handler_effects_) put(db, std::vector<std::string_view>(words.begin(), words.end()));
+  for (const HandlerEffect& effect : handler_effects_) {
+    const std::vector<std::string_view> older(effect.older.begin(), effect.older.end());
+    if (effect.newer.empty()) {
+      put(effect.db, older);
+    } else {
+      put_newer(effect.db, std::vector<std::string_view>(effect.newer.begin(), effect.newer.end()), older);
+    }
+  }
   handler_effects_.clear();
 }
 
@@ -91,6 +112,7 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   }
   // PFDEBUG SIMD changes nothing, and Redis 7 does not know it.
   if (context.command->id == CommandId::kPfdebug && option_is(context, 1, "simd")) return true;
+  if ((context.command->categories & kSearchCategory) != 0 && context.command->is(kWrite)) changes_index_ = true;
   if (effect == Effect::kDroppedIndex) put_same(context, "ft.dropindex", 2);
   if (effect == Effect::kValues || effect == Effect::kDroppedIndex) return false;
   if (effect == Effect::kFromHandler || (effect == Effect::kString && !handler_effects_.empty())) {
@@ -100,6 +122,9 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   if (effect == Effect::kAlways || (effect == Effect::kSame && changed)) {
     put_same(context, context.command->name, context.argument_count());
     put_handler_effects();
+    for (const auto& [db, name] : touched_) {
+      if (const store::Key* const key = store_->find(db, name)) extras_ |= rdb::extras_of(key->type());
+    }
     return true;
   }
   if (effect == Effect::kRead) return put_read(context, resp::read_reply(reply).reply), true;
@@ -132,7 +157,6 @@ bool Effects::put_command(Context& context, std::string_view reply) {
   if (effect == Effect::kPopped) put(context.db, {pop_of(context.command->name, {}), touched_.begin()->second});
   if (effect == Effect::kPoppedMany) put_popped_many(context, read);
   if (effect == Effect::kRandom) put_popped(context, read);
-  if (effect == Effect::kFloat) put(context.db, {"HSET", context.argument(1), context.argument(2), read.text});
   return true;
 }
 
@@ -170,10 +194,35 @@ void Effects::put_value(const Key& name, std::string_view deletion) {
     const std::string_view text = found->string(scratch);
     return deadline_ms == 0 ? put(db, {"SET", key, text}) : put(db, {"SET", key, text, "PXAT", deadline});
   }
-  std::string payload;
-  store::NoBreather nobody;
-  rdb::seal_payload(payload, rdb::save_value(*store_, *found, payload, nobody, rdb::kVersionWritten));
-  put(db, {"RESTORE", key, deadline, payload, "REPLACE", "ABSTTL"});
+  extras_ |= rdb::extras_of(found->type());
+  const std::string payload = payload_of(*store_, *found, rdb::kVersionWritten);
+  const auto restore = [&](std::string_view bytes) {
+    return std::array<std::string_view, 6>{"RESTORE", name.second, deadline, bytes, "REPLACE", "ABSTTL"};
+  };
+  if (found->type() == store::Type::kStream && static_cast<const store::Stream*>(found->object())->has_redis8_state()) {
+    return put_newer(db, restore(payload_of(*store_, *found, rdb::kVersionMax)), restore(payload));
+  }
+  put(db, restore(payload));
+  // Redis and Valkey have different payloads for hashes with TTLs, but the same commands.
+  std::vector<FieldTtl> ttls;
+  collect_field_ttls(*found, ttls);
+  put_field_ttls(db, ttls);
+}
+
+void Effects::send_all_indexes() {
+  for (std::vector<std::string>& words : search::registry_commands(*store_)) {
+    const bool is_alias = words[0] == "FT.ALIASADD";
+    const std::vector<std::string_view> given(words.begin(), words.end());
+    // The replica has the documents already, so it must scan them.
+    if (Result<search::Definition> index = search::parse_create(given);
+        !is_alias && index && index->skip_initial_scan) {
+      index->skip_initial_scan = false;
+      words = search::create_arguments(*index);
+    }
+    words[0] = is_alias ? "FT.ALIASUPDATE" : "FT._CREATEIFNX";
+    put(0, std::vector<std::string_view>(words.begin(), words.end()));
+    flush();
+  }
 }
 
 void Effects::put_expiry(const Key& name) {
@@ -219,8 +268,9 @@ void Effects::flush() {
   if (!watching()) return;
   put_changed_values();
   flushed_ = false;
-  // Keys expire independently of each other, so their deletions alone need no transaction.
-  if (count_ > 1 && count_ > expiry_count_) {
+  // Keys expire independently of each other, so their deletions alone need no transaction. A replica without the
+  // search module would discard a whole transaction that has an FT command.
+  if (!std::exchange(changes_index_, false) && count_ > 1 && count_ > expiry_count_) {
     commands_.insert(0, "*1\r\n$5\r\nMULTI\r\n");
     commands_ += "*1\r\n$4\r\nEXEC\r\n";
   }

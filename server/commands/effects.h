@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/commands/context.h"
+#include "server/commands/rdb/extras.h"
 #include "server/store/store.h"
 
 namespace redraft::resp {
@@ -24,6 +25,7 @@ namespace redraft::commands {
 // Translates applied commands into commands that have the same effect on a Redis replica
 // (docs/internals/decisions/0016-effects.md). A command is forwarded unchanged if its effect depends only on its key.
 // SPOP and similar commands are rewritten to what they did. For all other commands the new values of the keys are sent.
+// All replicas read one stream, so what only newer servers know is sent in scripts that do no harm on older ones.
 class Effects final : public store::Observer {
  public:
   // Receives complete commands in RESP. Commands that must be atomic arrive in one call, wrapped in MULTI and EXEC.
@@ -40,10 +42,25 @@ class Effects final : public store::Observer {
   // Chooses UNLINK instead of DEL for expired keys (lazyfree-lazy-expire).
   void unlink_expired(bool unlink) { expiry_command_ = unlink ? "UNLINK" : "DEL"; }
 
+  // From now until the stream ends, a replica may read it that has no TTLs on hash fields.
+  void guard_field_ttls() { guards_field_ttls_ = true; }
+  [[nodiscard]] bool guards_field_ttls() const { return guards_field_ttls_; }
+  // Returns the kinds of data that the stream has carried since it began.
+  [[nodiscard]] rdb::Extras extras() const { return extras_; }
+  // These send what the RDB file of a full resync lacks. Replicas that have it already do not change. The first sends
+  // nothing and returns false if it would take more than `size_max` bytes.
+  [[nodiscard]] bool send_all_field_ttls(std::size_t size_max);
+  void send_all_indexes();
+
   // Lets a command handler record one part of its effect as a command that Redis 7 knows. Handlers use this if Redis 7
   // does not know their own command or may run it differently.
   void add_effect(std::uint32_t db, std::initializer_list<std::string_view> words) {
-    handler_effects_.emplace_back(db, OwnedWords(words.begin(), words.end()));
+    handler_effects_.push_back({.db = db, .older = OwnedWords(words.begin(), words.end())});
+  }
+  // The same for a stream command that only Redis 8 knows. Other servers run `older` instead, unless it is empty.
+  void add_newer_effect(std::uint32_t db, std::initializer_list<std::string_view> newer,
+                        std::initializer_list<std::string_view> older = {}) {
+    handler_effects_.push_back({db, OwnedWords(newer.begin(), newer.end()), OwnedWords(older.begin(), older.end())});
   }
   // Lets a command handler have a key's new value sent after its other effects, if no command can express the change.
   void send_value(std::uint32_t db, std::string_view key) {
@@ -82,6 +99,16 @@ class Effects final : public store::Observer {
     std::string_view key;
     std::string_view name;
   };
+  struct HandlerEffect {
+    std::uint32_t db;
+    OwnedWords newer = {};
+    OwnedWords older;
+  };
+  struct FieldTtl {
+    std::string_view key;
+    std::string field;
+    std::uint64_t deadline_ms;  // 0 removes the TTL
+  };
   void put(std::uint32_t db, Words words);
   void put(std::uint32_t db, std::initializer_list<std::string_view> words) {
     put(db, Words(words.begin(), words.end()));
@@ -98,10 +125,14 @@ class Effects final : public store::Observer {
   // The following functions are defined in effects_fields.cc.
   void put_fields(const Context& context);
   void put_deleted_fields(const Context& context);
-  void put_field(const Context& context, const store::Hash* hash, std::string_view field);
+  void put_field_values(const Context& context, Words fields, std::size_t words_each);
+  void put_field_ttls(std::uint32_t db, std::span<const FieldTtl> ttls);
+  static void collect_field_ttls(const store::Key& key, std::vector<FieldTtl>& to);
   [[nodiscard]] const store::Hash* hash_at(const Context& context) const;
 
   // The following functions are defined in effects_streams.cc.
+  void put_newer(std::uint32_t db, Words newer, Words older = {});
+  void put_producer_state(const Context& context, std::string_view producer);
   void put_entry(Context& context, const resp::Reply& reply);
   void put_length(const Context& context);
   void put_read(const Context& context, const resp::Reply& reply);
@@ -112,8 +143,11 @@ class Effects final : public store::Observer {
   store::Store* store_ = nullptr;
   std::set<Key> touched_;
   std::set<Key> values_to_send_;
-  std::vector<std::pair<std::uint32_t, OwnedWords>> handler_effects_;
+  std::vector<HandlerEffect> handler_effects_;
   bool flushed_ = false;
+  bool changes_index_ = false;  // `commands_` has an FT command
+  bool guards_field_ttls_ = false;
+  rdb::Extras extras_ = 0;
   std::optional<std::uint32_t> db_;  // the database that the replica has selected
   std::string commands_;             // the output collected for the running command
   std::size_t count_ = 0;

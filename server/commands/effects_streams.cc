@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <optional>
 
@@ -14,6 +15,11 @@
 
 namespace redraft::commands {
 namespace {
+
+// Takes the number of words of a command, that command, and perhaps another that runs if the first one fails.
+constexpr std::string_view kNewerOrOlderScript =
+    "local n=ARGV[1]+1 local r=redis.pcall(unpack(ARGV,2,n)) "
+    "if type(r)=='table' and r.err and #ARGV>n then redis.call(unpack(ARGV,n+1)) end";
 
 const store::Stream* find_whole_stream(const store::Store& store, std::uint32_t db, std::string_view name) {
   const store::Key* const key = store.find(db, name);
@@ -33,6 +39,34 @@ std::vector<std::string_view> ids_of(const resp::Reply& entries) {
 
 }  // namespace
 
+// No replica tells whether it knows the stream commands of Redis 8.6 and 8.8, so a script tries them.
+void Effects::put_newer(std::uint32_t db, Words newer, Words older) {
+  extras_ |= rdb::kStreamState;
+  const std::string count = std::to_string(newer.size());
+  std::vector<std::string_view> words{"EVAL", kNewerOrOlderScript, "0", count};
+  words.insert(words.end(), newer.begin(), newer.end());
+  words.insert(words.end(), older.begin(), older.end());
+  put(db, words);
+}
+
+// Sends the idempotency key of an XADD, and the limits that a new stream has taken from this cluster's directives.
+void Effects::put_producer_state(const Context& context, std::string_view producer) {
+  const std::string_view key = context.argument(1);
+  const store::Stream* const stream = find_whole_stream(*store_, context.db, key);
+  if (stream == nullptr) return;
+  const store::StreamProducers& producers = stream->producers();
+  if (stream->entries_added() == 1 && producers.limits != store::StreamProducers::Limits{}) {
+    put_newer(context.db, std::array<std::string_view, 6>{"XCFGSET", key, "IDMP-DURATION",
+                                                          std::to_string(producers.limits.duration_s), "IDMP-MAXSIZE",
+                                                          std::to_string(producers.limits.messages)});
+  }
+  const auto found = producers.all().find(producer);
+  if (found == producers.all().end()) return;
+  const store::StreamProducers::Message& message = *found->second.newest;
+  put_newer(context.db,
+            std::array<std::string_view, 5>{"XIDMPRECORD", key, producer, message.name, id_text(message.id)});
+}
+
 void Effects::put_entry(Context& context, const resp::Reply& reply) {
   const std::optional<EntryOptions> options = entry_options(context, true);
   ensure(options.has_value(), "XADD ran with these options");
@@ -40,6 +74,7 @@ void Effects::put_entry(Context& context, const resp::Reply& reply) {
   words.insert(words.end(), context.arguments.begin() + static_cast<std::ptrdiff_t>(options->id_at) + 1,
                context.arguments.end());
   put(context.db, words);
+  put_producer_state(context, options->producer);
   if (options->trim) put_length(context);
 }
 
@@ -104,11 +139,11 @@ void Effects::put_deliveries(const Group& group, std::string_view consumer, Word
     const store::Delivery* const delivery = from.pending().at_or_after(*id);
     if (delivery == nullptr || delivery->id != *id) {
       put(group.db, {"XACK", group.key, group.name, word});
-    } else if (store::Stream::Cursor(*stream, *id, *id).next()) {
-      const bool released = delivery->consumer == nullptr;
-      put(group.db, {"XCLAIM", group.key, group.name, released ? std::string_view() : delivery->consumer->name, "0",
-                     word, "TIME", std::to_string(released ? 0 : store_->to_wall_ms(delivery->delivered_ms)),
-                     "RETRYCOUNT", std::to_string(delivery->count), "FORCE", "JUSTID", "LASTID", last});
+    } else if (delivery->consumer != nullptr && store::Stream::Cursor(*stream, *id, *id).next()) {
+      // An entry without a consumer was released earlier, and this command has not changed it.
+      put(group.db, {"XCLAIM", group.key, group.name, delivery->consumer->name, "0", word, "TIME",
+                     std::to_string(store_->to_wall_ms(delivery->delivered_ms)), "RETRYCOUNT",
+                     std::to_string(delivery->count), "FORCE", "JUSTID", "LASTID", last});
     }
   }
   put(group.db, {"XGROUP", "SETID", group.key, group.name, last, "ENTRIESREAD", std::to_string(from.entries_read())});

@@ -101,10 +101,13 @@ void xnack(Context& context) {
     group->release(id, count);
     ++released;
     if (effects == nullptr) continue;
-    // Redis 7 has no XNACK, so a replica gives the entry to a consumer with an empty name.
+    // Redis 7 has no XNACK, so such a replica gives the entry to a consumer with an empty name.
     if (stream->contains(id)) {
-      effects->add_effect(context.db, {"XCLAIM", key, group->name(), "", "0", id_text(id), "TIME", "0", "RETRYCOUNT",
-                                       std::to_string(count), "FORCE", "JUSTID"});
+      const std::string entry = id_text(id);
+      const std::string retries = std::to_string(count);
+      effects->add_newer_effect(
+          context.db, {"XNACK", key, group->name(), "FAIL", "IDS", "1", entry, "RETRYCOUNT", retries, "FORCE"},
+          {"XCLAIM", key, group->name(), "", "0", entry, "TIME", "0", "RETRYCOUNT", retries, "FORCE", "JUSTID"});
     } else {
       effects->send_value(context.db, key);  // XCLAIM would acknowledge an entry that has been deleted
     }

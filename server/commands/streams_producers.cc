@@ -8,6 +8,7 @@
 
 #include "base/little_endian.h"
 #include "server/commands/arguments.h"
+#include "server/commands/effects.h"
 #include "server/commands/keyspace.h"
 #include "server/commands/table/streams.h"
 #include "server/store/store.h"
@@ -172,6 +173,11 @@ void xcfgset(Context& context) {
     producers.clear(steps);
     producers.limits = limits;
     stream->set_identity(0);
+    if (Effects* const effects = context.applying ? context.surroundings.effects() : nullptr) {
+      effects->add_newer_effect(context.db,
+                                {"XCFGSET", context.argument(1), "IDMP-DURATION", std::to_string(limits.duration_s),
+                                 "IDMP-MAXSIZE", std::to_string(limits.messages)});
+    }
   }
   context.reply.ok();
 }
@@ -192,6 +198,9 @@ void xidmprecord(Context& context) {
     return context.reply.error("ERR IID already exists for this producer with a different stream ID");
   }
   if (known == nullptr) remember_message(context, stream->producers(), producer, name, *id);
+  if (Effects* const effects = context.applying ? context.surroundings.effects() : nullptr) {
+    effects->add_newer_effect(context.db, {"XIDMPRECORD", context.argument(1), producer, name, id_text(*id)});
+  }
   context.reply.ok();
 }
 

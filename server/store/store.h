@@ -181,6 +181,8 @@ class Store {
   [[nodiscard]] DatabaseCounts counts(std::uint32_t db) const;
   // Counts the hashes that have a field with a TTL. Beyond 10,000 the count may include hashes that had one recently.
   [[nodiscard]] std::uint64_t count_keys_with_expiring_fields(std::uint32_t db) const;
+  // Visits those hashes, and some that had such a field recently, until `visit` returns false.
+  void for_each_with_expiring_fields(std::uint32_t db, const std::function<bool(const Key&)>& visit) const;
   // SCAN: whole leaves until about `count` keys are visited, in bounded work. The order is that of slots and seeded
   // hashes, so a cursor means the same on every node and after a restore. Returns the next cursor, below 2^53; 0 at the
   // end. Lazy expiry notes the expired keys that the scan passes and whose names `selects` accepts.

@@ -50,6 +50,10 @@ std::uint64_t Store::count_keys_with_expiring_fields(std::uint32_t db) const {
   return count;
 }
 
+void Store::for_each_with_expiring_fields(std::uint32_t db, const std::function<bool(const Key&)>& visit) const {
+  for (auto at = databases_[db]->field_deadlines.from(0); !at.at_end() && visit(at.key());) at.advance();
+}
+
 std::uint64_t Store::next_change_ms(const Key& key, std::uint64_t clock_ms) {
   const std::uint64_t fields = key.fields_expire() ? hash_of(key).expiring().next_after(clock_ms) : 0;
   if (fields == 0 || key.deadline_ms() == 0) return std::max(fields, key.deadline_ms());

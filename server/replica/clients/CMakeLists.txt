@@ -4,6 +4,7 @@ add_library(clients
   command_names.cc config_sync.cc dismissal.cc dispatcher.cc events.cc identity_gate.cc inner_runs.cc leader_wait.cc
   local_commands.cc rdb_saver.cc redirects.cc redis_replicas.cc refusals.cc relay.cc request_checks.cc scripts.cc
   client_budget.cc client_kills.cc own_changes.cc script_input_source.cc shared_settings.cc startup_wait.cc users.cc
+  replica_abilities.cc
   blocking/blocked_clients.cc blocking/blocked_reads.cc blocking/read_waits.cc blocking/unblocking.cc
   cross_shard/all_shards.cc cross_shard/backup_locks.cc cross_shard/blocking_request.cc
   cross_shard/cache_invalidation.cc cross_shard/cross_shard_commands.cc cross_shard/cross_shard_plan.cc

@@ -61,12 +61,14 @@ std::string RedisReplicas::set_option(Replica& replica, std::string_view name, s
   const auto is = [&](std::string_view known) { return commands::equals_ignoring_case(name, known); };
   if (is("listening-port")) {
     replica.port = value;
+    replica.handshake.has_port = true;
   } else if (is("ip-address")) {
     replica.address = value;
   } else if (is("capa")) {
     if (value == "all-shards" && has_several_shards()) return std::string(kSeveralShards);
     replica.needs_all_keys = replica.needs_all_keys || value == "all-shards";
     replica.accepts_eof_mark = replica.accepts_eof_mark || value == "eof";
+    replica.handshake.has_rdb_channel = replica.handshake.has_rdb_channel || value == "rdb-channel-repl";
     replica.accepts_pieces = replica.accepts_pieces || value == "pieces";
     replica.wants_progress = replica.wants_progress || value == "progress";
     replica.accepts_stale = replica.accepts_stale || value == "stale";
@@ -88,7 +90,9 @@ std::string RedisReplicas::set_option(Replica& replica, std::string_view name, s
   } else if (is("rdb-for")) {
     if (value != "valkey" && value != "redis-7.0") return "ERR rdb-for must be valkey or redis-7.0";
     replica.form = value == "valkey" ? SnapshotDump::Form::kValkey : SnapshotDump::Form::kRedis70;
-  } else if (!is("version")) {
+  } else if (is("version")) {
+    replica.handshake.version = value;
+  } else {
     return "ERR Unrecognized REPLCONF option: " + std::string(name);
   }
   return {};
@@ -109,6 +113,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
   replica.session = &session;
   replica.resumes = has.has_value();
   replica.last_ack_us = now_.monotonic_us;
+  if (replica.form == SnapshotDump::Form::kRdb) replica.form = replica.handshake.form();
   const bool continues = has && effects_.watching() && has->stream == stream_ && has->next > 0 &&
                          backlog_.has(has->next - 1) && !replica.dump_only;
   if (!continues) {
@@ -116,6 +121,7 @@ void RedisReplicas::sync(Session& session, std::optional<local::StreamPosition> 
     replica.barrier = SnapshotBarrier(now_.monotonic_us);
     return;
   }
+  if (replica.handshake.kind() == ReplicaKind::kUnknown) effects_.guard_field_ttls();
   replica.stage = Stage::kOnline;
   replica.offset = has->next - 1;
   reply.simple("CONTINUE " + stream_);
@@ -176,6 +182,7 @@ void RedisReplicas::begin_snapshot() {
     stream_ = random_name().replace(0, local::kClusterDigitsInStreamId, local::replication_name(actions_.view()), 0,
                                     local::kClusterDigitsInStreamId);
     backlog_ = {};
+    abilities_ = {};
   }
   effects_.begin(*group_.state().store());
   for (auto& [id, replica] : replicas_) {
@@ -188,6 +195,36 @@ void RedisReplicas::begin_snapshot() {
     }
     if (replica.resumes) write(replica, "+FULLRESYNC " + stream_ + " " + std::to_string(replica.offset) + "\r\n");
   }
+  complete_dumps();
+}
+
+// Begins the stream of the new replicas with what their RDB files will lack.
+void RedisReplicas::complete_dumps() {
+  bool lacks_indexes = false;
+  std::vector<Replica*> lack_field_ttls;
+  for (auto& [id, replica] : replicas_) {
+    if (replica.stage != Stage::kSnapshot || !replica.needs_stream() || replica.accepts_pieces) continue;
+    lacks_indexes = lacks_indexes || replica.handshake.kind() != ReplicaKind::kRedraft;
+    if (replica.handshake.kind() == ReplicaKind::kUnknown) lack_field_ttls.push_back(&replica);
+  }
+  if (lacks_indexes) effects_.send_all_indexes();
+  if (lack_field_ttls.empty()) return;
+  effects_.guard_field_ttls();
+  if (effects_.send_all_field_ttls(field_ttls_size_max())) return;
+  host_.log(LogLevel::kWarning,
+            "The TTLs of hash fields do not fit into the replication stream, so the full resync needs Redis 7.4 or "
+            "later. For an older replica, raise client-output-buffer-limit replica");
+  for (Replica* const replica : lack_field_ttls) replica->form = SnapshotDump::Form::kRdbAlone;
+}
+
+// Leaves half of the replica's output limit for the writes during its full resync.
+std::uint64_t RedisReplicas::field_ttls_size_max() const {
+  std::uint64_t size = group_.machine_memory().budget() / 4;
+  const OutputLimit& limit = settings_.values().output_replica;
+  for (const std::uint64_t bytes : {limit.soft_bytes, limit.hard_bytes}) {
+    if (bytes != 0) size = std::min(size, bytes / 2);
+  }
+  return std::max<std::uint64_t>(size, kReplicaUnsentMax);
 }
 
 void RedisReplicas::snapshot_done(bool failed) {
@@ -229,7 +266,9 @@ void RedisReplicas::dumped(const BulkDone& done) {
     replica.session->output().append(done.bytes.view());
   }
   output_.report(*replica.session);
-  if (done.last) end_dump(replica);
+  if (!done.last) return;
+  if (replica.needs_stream() && !replica.accepts_pieces) abilities_.synchronized(replica.handshake.kind(), done.extras);
+  end_dump(replica);
 }
 
 // After an end marker, nothing more may be sent until the replica has acknowledged the file.
@@ -253,7 +292,8 @@ void RedisReplicas::turn() {
   if (replicas_.empty() && !effects_.watching()) return;
   effects_.flush();
   effects_.unlink_expired(settings_.values().lazyfree_lazy_expire);
-  if (!effects_.watching()) end_stream();
+  if (effects_.watching()) check_abilities();
+  if (!effects_.watching()) end_stream("a full resync from the source of REPLICAOF has replaced this node's data");
   for (auto& [id, replica] : replicas_) {
     if (replica.stage == Stage::kConfirming) confirm(replica);
     if (replica.stage == Stage::kWaiting && replica.needs_all_keys) check_shards(replica);
@@ -268,6 +308,18 @@ void RedisReplicas::turn() {
     if (too_slow(replica)) disconnect(replica, "its replication lag exceeds client-output-buffer-limit");
   }
   trim_backlog();
+}
+
+// Ends the stream before a replica gets a command that it may not know. The replica would skip that command's whole
+// transaction, and still report that it is up to date.
+void RedisReplicas::check_abilities() {
+  for (const std::string_view warning : abilities_.take_warnings(effects_.extras())) {
+    host_.log(LogLevel::kWarning, std::string(warning));
+  }
+  const std::optional<std::string> reason = abilities_.resync_reason(effects_.extras());
+  if (!reason) return;
+  effects_.end();
+  end_stream(*reason);
 }
 
 void RedisReplicas::send_more(Replica& replica) {
@@ -366,12 +418,10 @@ void RedisReplicas::expire_backlog() {
   backlog_ = {};
 }
 
-// Called when a full resync from the source of REPLICAOF has replaced the data.
-void RedisReplicas::end_stream() {
+// Called when the effects are no longer collected, which leaves a gap in the stream.
+void RedisReplicas::end_stream(std::string_view why) {
   for (const auto& [id, replica] : replicas_) {
-    if (replica.stage > Stage::kWaiting && !replica.dump_only) {
-      disconnect(replica, "a full resync from the source of REPLICAOF has replaced this node's data");
-    }
+    if (replica.stage > Stage::kWaiting && !replica.dump_only) disconnect(replica, why);
   }
 }
 

@@ -14,6 +14,7 @@
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/cross_shard/backup_locks.h"
 #include "server/replica/clients/reads/snapshot_barrier.h"
+#include "server/replica/clients/replica_abilities.h"
 #include "server/replica/clients/replication_backlog.h"
 #include "server/replica/host.h"
 #include "server/replica/local/actions.h"
@@ -75,6 +76,7 @@ class RedisReplicas {
     std::uint64_t lock_index = 0;    // at-lock, our extension: the snapshot must begin under the lock with this index
     bool functions_only = false;     // rdb-filter-only functions
     SnapshotDump::Form form = SnapshotDump::Form::kRdb;
+    ReplicaHandshake handshake;
     std::string port;
     std::string address;
     std::uint64_t offset = 0;  // the stream offset of the next byte to send
@@ -97,6 +99,9 @@ class RedisReplicas {
   void check_shards(Replica& replica);
   void check_lock(Replica& replica);
   void begin_snapshot();
+  void complete_dumps();
+  [[nodiscard]] std::uint64_t field_ttls_size_max() const;
+  void check_abilities();
   void begin_dump(Replica& replica);
   void end_dump(Replica& replica);
   void send_more(Replica& replica);
@@ -106,7 +111,7 @@ class RedisReplicas {
   void disconnect(const Replica& replica, std::string_view why);
   void trim_backlog();
   void expire_backlog();
-  void end_stream();
+  void end_stream(std::string_view why);
   [[nodiscard]] std::string random_name();
 
   Group& group_;
@@ -120,6 +125,7 @@ class RedisReplicas {
   std::map<std::uint64_t, Replica> replicas_;  // by session id
   std::string stream_;                         // the replication id, which changes after each gap in the stream
   ReplicationBacklog backlog_;
+  ReplicaAbilities abilities_;  // of the replicas that may read `stream_`
   commands::Effects effects_{[this](std::string_view bytes) { backlog_.append(bytes); }};
   std::uint64_t last_second_us_ = 0;
   std::uint64_t last_ping_us_ = 0;

@@ -56,6 +56,16 @@ void SnapshotDump::begin() {
   for (const auto& [name, library] : store.scripts().libraries()) file_.library(library.code);
 }
 
+rdb::Extras SnapshotDump::extras() const {
+  rdb::Extras extras = 0;
+  if (keys_.fields_expire()) extras |= rdb::kFieldTtls;
+  if (keys_.needs_redis8()) extras |= rdb::kStreamState;
+  for (const rdb::NewerType& newer : rdb::newer_types()) {
+    if (keys_.has(newer.type)) extras |= rdb::extras_of(newer.type);
+  }
+  return extras;
+}
+
 // The bytes are not verified here; the receiver does that.
 Result<std::string> SnapshotDump::next_as_is(std::size_t size) {
   const std::uint64_t left = reader_->key().size - offset_;

@@ -8,6 +8,7 @@
 #include "base/file_system.h"
 #include "base/result.h"
 #include "server/commands/rdb/dump_file.h"
+#include "server/commands/rdb/extras.h"
 #include "server/store/snapshot_key_reader.h"
 #include "snapshot/snapshot_reader.h"
 
@@ -18,7 +19,7 @@ namespace redraft::replica {
 class SnapshotDump {
  public:
   enum class Form : std::uint8_t {
-    kRdb,        // omits TTLs of hash fields; the replication stream that follows deletes the fields when they expire
+    kRdb,        // omits TTLs of hash fields, which the replication stream that follows must supply
     kRdbAlone,   // includes any TTLs on hash fields, in which case Redis before 7.4 refuses the file
     kValkey,     // like kRdbAlone, in the format of Valkey 9
     kRedis70,    // like kRdb, for a server that has no arrays
@@ -39,6 +40,8 @@ class SnapshotDump {
   [[nodiscard]] std::uint64_t value_bytes() const {
     return keys_.store() != nullptr ? keys_.store()->used_memory() : 0;
   }
+  // Returns the kinds of data in the snapshot that Redis 7.0 lacks, even if the form omits them. Valid at the end.
+  [[nodiscard]] rdb::Extras extras() const;
   // Returns true when all bytes have been returned.
   [[nodiscard]] bool ended() const { return ended_ && (form_ == Form::kOwn || file_.size() == 0); }
 

@@ -204,6 +204,7 @@ Status SnapshotFiles::dump(const BulkRequest& request, BulkDone& done) {
   done.bytes = SharedBytes::copy_of(*bytes);
   done.last = dump->ended();
   done.percent = dump->percent();
+  done.extras = dump->extras();
   if (done.last) dumps_.erase(request.node);
   return Done{};
 }

@@ -87,6 +87,7 @@ struct BulkDone {
   SharedBytes bytes = {};                       // kRead, kDump, kReadGraph
   bool last = false;                            // kDump, kDumpFile: no more follow
   std::uint64_t percent = 0;                    // kDump: the progress
+  rdb::Extras extras = 0;                       // kDump: with `last`, see SnapshotDump::extras
   std::uint64_t received = 0;                   // kReceive
   std::unique_ptr<LoadedSnapshot> loaded = {};  // kLoad
 };
