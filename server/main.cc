@@ -71,21 +71,13 @@ void warn_not_loaded(const std::string& path) {
       path);
 }
 
-// Warns about Redis RDB and AOF files in the data directory, because the node neither loads nor updates them.
+// Warns about Redis RDB and AOF files in the data directory, because the node does not load them.
 void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
   const std::string& directory = settings.values().dir;
   const std::string dump = directory + "/" + *settings.find("dbfilename");
   if (is_new) say::notice("The data directory {} is new: this node starts without data", directory);
-  if (files.exists(dump)) {
-    if (is_new) {
-      warn_not_loaded(dump);
-    } else {
-      if (!settings.values().save_points.empty()) return;
-      say::warning("{} is not updated by this node, so do not use it as a backup: SAVE and BGSAVE write to {}/snapshot",
-                   dump, directory);
-    }
-  }
   if (!is_new) return;
+  if (files.exists(dump)) warn_not_loaded(dump);
   const std::array<std::string, 2> logs{*settings.find("appenddirname"), *settings.find("appendfilename")};
   for (const std::string& name : logs) {
     if (const std::string path = directory + "/" + name; files.exists(path)) warn_not_loaded(path);

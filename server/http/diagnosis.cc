@@ -404,9 +404,12 @@ class Diagnosis {
       add(Severity::kSevere, "This node's disk is stalled: a sync of the Raft log is overdue.",
           "Look at the kernel log, and at what else uses the disk.");
     }
-    if (info_.text("rdb_last_bgsave_status") == "err") {
+    if (info_.text("aof_last_bgrewrite_status") == "err") {
       add(Severity::kWarning, "The last snapshot failed.",
           "The server log says why. The Raft log grows until a snapshot succeeds.");
+    } else if (info_.text("rdb_last_bgsave_status") == "err") {
+      add(Severity::kWarning, "The last save failed, so the RDB file is missing or out of date.",
+          "The server log says why. Send BGSAVE again when the cause is removed.");
     }
     if (const std::string_view paused = info_.text("paused_actions"); paused == "all" || paused == "write") {
       add(paused == "all" ? Severity::kSevere : Severity::kWarning,

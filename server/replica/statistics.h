@@ -72,7 +72,8 @@ struct Statistics {
   std::uint64_t error_replies = 0;
   std::uint64_t changes_since_save = 0;
   std::uint64_t last_save_s = 0;  // Unix time
-  bool last_save_ok = true;
+  bool last_save_ok = true;       // of the RDB file
+  bool last_snapshot_ok = true;
   bool save_in_progress = false;
   bool save_has_clients = false;  // the save in progress is for SAVE, and not in the background
   bool save_scheduled = false;    // RdbSaver starts a save as soon as none is in progress

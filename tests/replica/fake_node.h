@@ -155,11 +155,11 @@ class FakeNode final : public Actions {
     for (const std::uint64_t one : nodes) done += " " + std::to_string(one);
     done += ";";
   }
-  void snapshot_and_answer(Session&) override { done += "save;"; }
+  void save_and_answer(Session&, SavedFile) override { done += "save;"; }
   void sleep(Session&, std::uint64_t microseconds) override { done += "sleep " + std::to_string(microseconds) + ";"; }
   Status start_audit() override { return Done{}; }
-  Status start_snapshot() override {
-    done += "snapshot;";
+  Status start_save(SavedFile file) override {
+    done += file == SavedFile::kRdb ? "bgsave;" : "snapshot;";
     return Done{};
   }
   Status transfer_leadership(std::uint64_t to) override {

@@ -294,7 +294,7 @@ TEST(LocalServer, RoleTimeSavesAndShutdown) {
   EXPECT_EQ(node.run({"bgsave", "x"}), "-ERR syntax error\r\n");
   EXPECT_EQ(node.run({"save"}), "");
   EXPECT_EQ(node.run({"bgrewriteaof"}), "+Background append only file rewriting started\r\n");
-  EXPECT_EQ(node.done, "snapshot;save;snapshot;");
+  EXPECT_EQ(node.done, "bgsave;save;snapshot;");
   node.statistics_value.save_in_progress = true;
   EXPECT_EQ(node.run({"bgsave"}), "-ERR Background save already in progress\r\n");
   node.done.clear();

@@ -186,7 +186,7 @@ TEST_F(Recovery, ADivergenceThatAReplayReproducesIsHealedWithOneRestart) {
       plan.snapshot_entries = 1'000'000;
       plan.tail_entries = 1;
       start(plan);
-      for (std::uint64_t node = 1; node <= 3 && has_old_snapshot; ++node) talker(node).ask({"SAVE"});
+      for (std::uint64_t node = 1; node <= 3 && has_old_snapshot; ++node) talker(node).ask({"DEBUG", "RELOAD"});
       const std::uint64_t victim = is_leader ? leader().id() : follower();
       const std::uint64_t before = lives();
       diverge(victim);
@@ -212,7 +212,7 @@ TEST_F(Recovery, ADivergedNodeHealsAlthoughTheLogExceedsItsMemoryLimit) {
   }));
   isolate(victim, 3);
   for (int i = 0; i < 40; ++i) ASSERT_EQ(ask({"SET", "large", std::string(100'000, 'x')}), "+OK\r\n");
-  ASSERT_EQ(ask({"SAVE"}), "+OK\r\n");
+  ASSERT_EQ(ask({"DEBUG", "RELOAD"}), "+OK\r\n");
   world_->network().heal_all();
   expect_healthy();
 }

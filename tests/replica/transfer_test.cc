@@ -27,9 +27,9 @@ class TransferTest : public ReplicaTest {
     for (int i = 0; i < 42; ++i) ASSERT_EQ(client.ask({"SET", "key:" + std::to_string(i), noise()}), "+OK\r\n");
     // The other follower has one of an earlier index.
     Talker other(*world_, 6 - leader().id() - behind_);
-    ASSERT_EQ(other.ask({"SAVE"}), "+OK\r\n");
+    ASSERT_EQ(other.ask({"DEBUG", "RELOAD"}), "+OK\r\n");
     ASSERT_EQ(client.ask({"SET", "last", "1"}), "+OK\r\n");
-    ASSERT_EQ(client.ask({"SAVE"}), "+OK\r\n");
+    ASSERT_EQ(client.ask({"DEBUG", "RELOAD"}), "+OK\r\n");
     other.hang_up();
     client.hang_up();
     world_->run_for(3'000'000);
@@ -139,8 +139,8 @@ TEST_F(TransferTest, TheFeatureLevelIsInTheSnapshot) {
   begin(3);
   Talker first(*world_, 1);
   Talker second(*world_, 2);
-  ASSERT_EQ(first.ask({"SAVE"}), "+OK\r\n");
-  ASSERT_EQ(second.ask({"SAVE"}), "+OK\r\n");
+  ASSERT_EQ(first.ask({"DEBUG", "RELOAD"}), "+OK\r\n");
+  ASSERT_EQ(second.ask({"DEBUG", "RELOAD"}), "+OK\r\n");
   for (const std::uint64_t node : {1, 2, 3}) world_->node(node).kill();
   for (const std::uint64_t node : {1, 2}) world_->node(node).start();
   await_leader();

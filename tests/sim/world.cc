@@ -100,6 +100,7 @@ replica::Settings World::settings_of(std::uint64_t node) const {
                                         static_cast<std::uint16_t>(17000 + id)});
     }
   }
+  values.dir = "/node";
   values.cluster_enabled = "yes";
   ensure(settings.set("enable-debug-command", "yes").ok(), "DEBUG can be enabled");
   ensure(settings.set("cluster-secret", "of the simulation").ok(), "any text is a secret");

@@ -170,7 +170,7 @@ groups:
           summary: The nodes have run different builds for a day
           description: Finish the upgrade. redraft-admin upgrade status shows the release and commit of each node.
       - alert: RedraftSnapshotFailing
-        expr: redis_rdb_last_bgsave_status == 0
+        expr: redis_aof_last_bgrewrite_status == 0
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -300,6 +300,7 @@ void ClientLayer::state_replaced() {
   searches_.scans().attach(*state_.store());
   watched_keys_.state_replaced();
   redis_replicas_.state_replaced();
+  rdb_saver_.state_replaced();
   config_sync_.keep_strangers_out();
   users_.adopt();
   events_.forget_tracked();

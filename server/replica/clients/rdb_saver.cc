@@ -27,11 +27,12 @@ void RdbSaver::save_in_background() {
     statistics_.save_scheduled = true;
     return;
   }
-  begin_save(writes_rdb());
+  begin_save(Purpose::kRequested);
 }
 
 void RdbSaver::save(Saved saved) {
   next_clients_.push_back(std::move(saved));
+  next_purpose_ = Purpose::kRequested;
 }
 
 bool RdbSaver::polls() const {
@@ -40,23 +41,24 @@ bool RdbSaver::polls() const {
 
 void RdbSaver::turn() {
   if (group_.raft() == nullptr) return;
-  // No entry is applied between this call and the beginning of an automatic snapshot.
-  if (!group_.snapshots().taking()) snapshot_changes_ = all_changes();
+  if (!std::exchange(has_started_, true) && group_.snapshots().index().value != 0) state_replaced();
   if (stage_ == Stage::kNone) {
     for (const Saved& saved : std::exchange(clients_, {})) saved(outcome_);
-    if (std::exchange(statistics_.save_scheduled, false) || !next_clients_.empty()) {
+    if (std::exchange(statistics_.save_scheduled, false)) next_purpose_ = Purpose::kRequested;
+    if (next_purpose_ == Purpose::kRequested || !next_clients_.empty()) {
       clients_ = std::exchange(next_clients_, {});
-      begin_save(writes_rdb());
-    } else if (!converting_ && !group_.snapshots().taking() && due()) {
+      begin_save(std::exchange(next_purpose_, Purpose::kSnapshotOnly));
+    } else if (!group_.snapshots().taking() && due()) {
       tried_s_ = now_.wall_ms / 1000;
-      begin_save(false);
+      begin_save(Purpose::kSavePoint);
     }
   }
   if (stage_ != Stage::kNone) advance_save();
 }
 
-void RdbSaver::begin_save(bool catches_up) {
-  stage_ = catches_up ? Stage::kCatchingUp : Stage::kWaiting;
+void RdbSaver::begin_save(Purpose purpose) {
+  purpose_ = purpose;
+  stage_ = purpose == Purpose::kRequested ? Stage::kCatchingUp : Stage::kWaiting;
   barrier_ = SnapshotBarrier(now_.monotonic_us);
   statistics_.save_in_progress = true;
   statistics_.save_has_clients = !clients_.empty();
@@ -73,38 +75,34 @@ void RdbSaver::advance_save() {
       const Error error{ErrorCode::kInvalid,
                         "Cannot save: this node cannot confirm with a leader that it has all acknowledged writes"};
       host_.log(LogLevel::kWarning, error.message);
-      note_outcome({}, error);
       return end_save(error);
     }
   }
   if (stage_ != Stage::kWaiting || group_.snapshots().taking()) return;
   stage_ = Stage::kSnapshot;
+  snapshot_changes_ = statistics_.changes_since_save;
   if (!group_.snapshots().begin(now_)) stage_ = Stage::kWaiting;  // for memory, or for the keys of another snapshot
 }
 
 void RdbSaver::end_save(const std::optional<Error>& error) {
+  if (purpose_ != Purpose::kSnapshotOnly) note_outcome(error);
   stage_ = Stage::kNone;
   outcome_ = error;
   statistics_.save_in_progress = statistics_.save_has_clients = statistics_.save_cancelled = false;
 }
 
-// Updates LASTSAVE and the fields of INFO. A client that has sent BGSAVE takes a change of LASTSAVE for the end of its
-// save, so an earlier snapshot that is completed meanwhile does not count.
-void RdbSaver::note_outcome(const Source& source, const std::optional<Error>& error) {
-  // A save that was cancelled has not failed.
-  if (error && !statistics_.save_cancelled) {
-    statistics_.last_save_ok = false;
-    ++statistics_.consecutive_save_failures;
-  } else if (!error && (source.ends_save || stage_ == Stage::kNone)) {
-    statistics_.last_save_ok = true;
-    statistics_.consecutive_save_failures = 0;
-    ++statistics_.saves;
-    statistics_.last_save_s = now_.wall_ms / 1000;
-    const std::uint64_t all = all_changes();
-    saved_changes_ = std::max(saved_changes_, source.changes);
-    statistics_.changes_since_save = all - saved_changes_;
-  }
-  if (source.ends_save) end_save(error);
+// Updates LASTSAVE and the fields of INFO.
+void RdbSaver::note_outcome(const std::optional<Error>& error) {
+  if (error && statistics_.save_cancelled) return;  // a save that was cancelled has not failed
+  statistics_.last_save_ok = !error;
+  statistics_.consecutive_save_failures = error ? statistics_.consecutive_save_failures + 1 : 0;
+  if (error) return;
+  ensure(snapshot_changes_ <= statistics_.changes_since_save, "only a save lowers the count of unsaved changes");
+  statistics_.changes_since_save -= snapshot_changes_;
+  // The client that has scheduled the next save would take a change of LASTSAVE for the end of that save.
+  if (statistics_.save_scheduled) return;
+  ++statistics_.saves;
+  statistics_.last_save_s = now_.wall_ms / 1000;
 }
 
 bool RdbSaver::due() const {
@@ -116,50 +114,39 @@ bool RdbSaver::due() const {
 }
 
 void RdbSaver::snapshot_over(const std::optional<Error>& error) {
-  Source source{group_.snapshots().index().value, snapshot_changes_, stage_ == Stage::kSnapshot};
-  if (error || !writes_rdb()) return note_outcome(source, error);
-  if (source.ends_save) stage_ = Stage::kConverting;
-  // A later snapshot has all the writes of the one that it replaces in the queue.
-  source.ends_save = source.ends_save || (next_ && next_->ends_save);
-  next_ = source;
-  if (!converting_) write_next_piece();
+  if (!error || !statistics_.save_cancelled) statistics_.last_snapshot_ok = !error;
+  if (stage_ != Stage::kSnapshot) return;
+  if (error || purpose_ == Purpose::kSnapshotOnly) return end_save(error);
+  stage_ = Stage::kConverting;
+  snapshot_index_ = group_.snapshots().index().value;
+  path_ = settings_.values().dir + "/" + *settings_.find("dbfilename");
+  write_next_piece();
 }
 
+// The first piece opens the snapshot before a later snapshot can replace it.
 void RdbSaver::write_next_piece() {
-  if (!converting_) converting_ = std::exchange(next_, std::nullopt);
   BulkRequest next{.kind = BulkRequest::Kind::kDumpFile};
-  next.index = converting_->index;
+  next.index = snapshot_index_;
   next.size = kDumpPieceSize;
   next.memory_max = group_.machine_memory().budget();
-  next.bytes = SharedBytes::copy_of(path());
+  next.bytes = SharedBytes::copy_of(path_);
   host_.submit(std::move(next));
 }
 
-std::string RdbSaver::path() const {
-  return settings_.values().dir + "/" + *settings_.find("dbfilename");
-}
-
 void RdbSaver::written(const BulkDone& done) {
-  std::optional<Error> error = done.error;
-  if (!error && !done.last) {
-    if (!statistics_.save_cancelled || !converting_->ends_save) return write_next_piece();
-    // Delete the partial file. The previous RDB file stays.
-    BulkRequest end{.kind = BulkRequest::Kind::kDumpNoMore};
-    end.bytes = SharedBytes::copy_of(path());
-    host_.submit(std::move(end));
-    error = save_cancelled_error();
-  }
-  const Source source = *std::exchange(converting_, std::nullopt);
-  if (done.error && next_) {  // the newer snapshot may have replaced the file of this one
-    next_->ends_save = next_->ends_save || source.ends_save;
-    return write_next_piece();
-  }
+  ensure(stage_ == Stage::kConverting, "only the save in progress writes the RDB file");
   if (done.error) {
-    host_.log(LogLevel::kWarning,
-              fmt::format("Cannot write the RDB file for the 'save' directive: {}", done.error->message));
+    const Error error{done.error->code, fmt::format("Cannot write the RDB file {}: {}", path_, done.error->message)};
+    host_.log(LogLevel::kWarning, error.message);
+    return end_save(error);
   }
-  note_outcome(source, error);
-  if (next_) write_next_piece();
+  if (done.last) return end_save(std::nullopt);
+  if (!statistics_.save_cancelled) return write_next_piece();
+  // Delete the partial file. The previous RDB file stays.
+  BulkRequest end{.kind = BulkRequest::Kind::kDumpNoMore};
+  end.bytes = SharedBytes::copy_of(path_);
+  host_.submit(std::move(end));
+  end_save(save_cancelled_error());
 }
 
 }  // namespace redraft::replica

@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -18,9 +19,9 @@ class Group;
 struct BulkDone;
 
 // Runs saves: SAVE, BGSAVE and the save points of Redis's `save` directive. Each save takes a snapshot of its own,
-// which begins after the request. If the directive is set, a requested save first waits until this node has all
-// acknowledged writes, and snapshots are converted to `dbfilename` in `dir`. That file is for other programs; this node
-// never reads it.
+// which begins after the request, and converts it to `dbfilename` in `dir`. That file is for other programs; this node
+// never reads it. A requested save first waits until this node has all acknowledged writes. LASTSAVE changes only when
+// the file is complete, so automatic snapshots do not change it.
 class RdbSaver {
  public:
   using Saved = std::function<void(const std::optional<Error>&)>;
@@ -33,11 +34,15 @@ class RdbSaver {
   void save_in_background();
   // Begins a save, after the one in progress if there is one. `saved` is called from `turn` when the save has ended.
   void save(Saved saved);
+  // Like `save`, but `saved` needs only the snapshot, which needs no leader.
+  void take_snapshot(Saved saved) { next_clients_.push_back(std::move(saved)); }
   // Advances the save in progress, and begins one that is requested, scheduled or due.
   void turn();
   // Called when any snapshot has ended.
   void snapshot_over(const std::optional<Error>& error);
   void written(const BulkDone& done);
+  // Called when the state has come from a snapshot, whose changes this node has not counted.
+  void state_replaced() { ++statistics_.changes_since_save; }
 
   [[nodiscard]] bool has_clients() const { return !clients_.empty() || !next_clients_.empty(); }
   // Returns true if `turn` must be called again soon, although no event may come.
@@ -52,22 +57,15 @@ class RdbSaver {
     kSnapshot,
     kConverting,
   };
-  // A complete snapshot that is to become the RDB file.
-  struct Source {
-    std::uint64_t index = 0;
-    std::uint64_t changes = 0;  // the value of `all_changes` when the snapshot began
-    bool ends_save = false;
-  };
+  // The reason for a save, in ascending order of what it requires.
+  enum class Purpose : std::uint8_t { kSnapshotOnly, kSavePoint, kRequested };
 
-  void begin_save(bool catches_up);
+  void begin_save(Purpose purpose);
   void advance_save();
   void end_save(const std::optional<Error>& error);
-  void note_outcome(const Source& source, const std::optional<Error>& error);
+  void note_outcome(const std::optional<Error>& error);
   [[nodiscard]] bool due() const;
-  [[nodiscard]] bool writes_rdb() const { return !settings_.values().save_points.empty(); }
-  [[nodiscard]] std::uint64_t all_changes() const { return saved_changes_ + statistics_.changes_since_save; }
   void write_next_piece();
-  [[nodiscard]] std::string path() const;
 
   Group& group_;
   Host& host_;
@@ -75,6 +73,7 @@ class RdbSaver {
   Statistics& statistics_;
   const Time& now_;
 
+  bool has_started_ = false;
   Stage stage_ = Stage::kNone;
   SnapshotBarrier barrier_;
   std::vector<Saved> clients_;       // wait for the save in progress, or in Stage::kNone for `outcome_`
@@ -82,10 +81,11 @@ class RdbSaver {
   std::optional<Error> outcome_;     // of the last save
   std::uint64_t tried_s_ = 0;        // when a save point last began a save
 
-  std::optional<Source> converting_;
-  std::optional<Source> next_;          // a snapshot that was completed during the conversion
-  std::uint64_t saved_changes_ = 0;     // the changes since this node's start that the last saved snapshot includes
-  std::uint64_t snapshot_changes_ = 0;  // the same for the snapshot in progress
+  Purpose purpose_ = Purpose::kSnapshotOnly;
+  Purpose next_purpose_ = Purpose::kSnapshotOnly;  // for `next_clients_`
+  std::uint64_t snapshot_index_ = 0;
+  std::uint64_t snapshot_changes_ = 0;  // the part of `changes_since_save` that the snapshot includes
+  std::string path_;                    // fixed for each save, because CONFIG SET can change `dbfilename`
 };
 
 }  // namespace redraft::replica

@@ -40,6 +40,9 @@ class ShardCommands;
 
 enum class PauseMode : std::uint8_t { kNone, kWrite, kAll };
 
+// Every save takes a snapshot, and may then convert it to an RDB file.
+enum class SavedFile : std::uint8_t { kSnapshot, kRdb };
+
 struct ShutdownOptions {
   enum class Save : std::uint8_t { kDefault, kSave, kNoSave } save = Save::kDefault;
   bool now = false;       // do not wait until another node leads
@@ -180,8 +183,8 @@ class Actions {
                                     const std::vector<std::string>& /*names*/, bool /*force*/) {}
   virtual void replicate(Session& /*session*/, std::string_view /*name*/) {}
   virtual void reset_removed_node(Session& /*session*/) {}
-  // SAVE, DEBUG RELOAD: +OK when the snapshot that starts now is durable, an error when it failed.
-  virtual void snapshot_and_answer(Session& session) = 0;
+  // SAVE, DEBUG RELOAD: +OK when the file of the save that starts now is durable, an error when it failed.
+  virtual void save_and_answer(Session& session, SavedFile file) = 0;
   // DEBUG SLEEP: applies nothing for that long but serves peers (Host::pump), then +OK.
   virtual void sleep(Session& session, std::uint64_t microseconds) = 0;
   // DEBUG POPULATE, in slices of the log; +OK when the last is applied.
@@ -195,7 +198,7 @@ class Actions {
   virtual void skip_halting_command(Session& session, std::uint64_t index) = 0;
 
   // The node. Errors carry the whole error line, "ERR ..." included.
-  [[nodiscard]] virtual Status start_snapshot() = 0;
+  [[nodiscard]] virtual Status start_save(SavedFile file) = 0;
   // A comparison of all nodes' data begins, if this node leads.
   [[nodiscard]] virtual Status start_audit() = 0;
   // CLUSTER POISON SHOW: the command before which this node is halted, and what skipping it would lose.

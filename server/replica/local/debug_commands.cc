@@ -243,7 +243,7 @@ void debug(LocalContext& context) {
   }
   if (is("reload") || is("loadaof")) {
     if (context.in_transaction) return context.reply.error(kNotInTransaction);
-    return context.actions.snapshot_and_answer(context.session);
+    return context.actions.save_and_answer(context.session, SavedFile::kSnapshot);
   }
   if (is("error") && count == 3) return context.reply.error(context.arguments[2]);
   if (is("protocol") && count == 3) return commands::answer_debug_protocol(context.arguments[2], context.reply);

@@ -214,9 +214,10 @@ void Info::persistence() {
   field("current_fork_perc", "0.00");
   zeros({"current_save_keys_processed", "current_save_keys_total"});
   number("rdb_changes_since_last_save", statistics_.changes_since_save);
-  field("rdb_bgsave_in_progress", statistics_.save_in_progress ? "1" : "0");
+  field("rdb_bgsave_in_progress", statistics_.save_in_progress || statistics_.save_scheduled ? "1" : "0");
   number("rdb_last_save_time", statistics_.last_save_s);
-  field("rdb_last_bgsave_status", statistics_.last_save_ok ? "ok" : "err");
+  // Existing alerts watch this field for snapshots that fail.
+  field("rdb_last_bgsave_status", statistics_.last_save_ok && statistics_.last_snapshot_ok ? "ok" : "err");
   field("rdb_last_bgsave_time_sec", "-1");
   field("rdb_current_bgsave_time_sec", "-1");
   number("rdb_saves", statistics_.saves);
@@ -226,7 +227,7 @@ void Info::persistence() {
   zeros({"aof_rewrite_in_progress", "aof_rewrite_scheduled"});
   field("aof_last_rewrite_time_sec", "-1");
   field("aof_current_rewrite_time_sec", "-1");
-  field("aof_last_bgrewrite_status", statistics_.last_save_ok ? "ok" : "err");
+  field("aof_last_bgrewrite_status", statistics_.last_snapshot_ok ? "ok" : "err");
   zeros({"aof_rewrites", "aof_rewrites_consecutive_failures"});
   field("aof_last_write_status", view_.write_refusal == WriteRefusal::kDiskFull ? "err" : "ok");
   zeros({"aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size"});

@@ -10,11 +10,26 @@
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/modules.h"
 #include "server/replica/local/node_names.h"
+#include "server/replica/local/shard_commands.h"
 #include "server/replica/version.h"
 
 namespace redraft::replica::local {
 
 namespace {
+
+// Through a proxy, the leader writes the RDB file. The client would look for it on the wrong machine if the nodes have
+// several, or find only one shard in it. Replies and returns true in these cases.
+bool refuse_proxied_save(LocalContext& context) {
+  if (!context.session.proxy.active) return false;
+  const NodeView view = view_for(context);
+  const bool has_one_machine =
+      std::ranges::all_of(view.members, [&](const MemberView& one) { return one.host == view.members.front().host; });
+  if (has_one_machine && !has_several_shards(context.actions)) return false;
+  context.reply.error(
+      "ERR A save writes the RDB file of one node, which a proxy cannot choose. Send the command to the main port of a "
+      "node, or run redraft-admin export");
+  return true;
+}
 
 void cancel_background_save(LocalContext& context) {
   Statistics& statistics = context.actions.statistics();
@@ -109,11 +124,12 @@ void lastsave(LocalContext& context) {
 
 void save(LocalContext& context) {
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
+  if (refuse_proxied_save(context)) return;
   // Redis runs the SAVEs of several clients one after the other, and refuses SAVE only during a background save.
   if (context.actions.statistics().save_in_progress && !context.actions.statistics().save_has_clients) {
     return context.reply.error("ERR Background save already in progress");
   }
-  context.actions.snapshot_and_answer(context.session);
+  context.actions.save_and_answer(context.session, SavedFile::kRdb);
 }
 
 void bgsave(LocalContext& context) {
@@ -125,6 +141,7 @@ void bgsave(LocalContext& context) {
     }
     schedule = true;
   }
+  if (refuse_proxied_save(context)) return;
   Statistics& statistics = context.actions.statistics();
   if (statistics.save_in_progress && !schedule) return context.reply.error("ERR Background save already in progress");
   // A snapshot cannot begin in the middle of a transaction.
@@ -132,23 +149,18 @@ void bgsave(LocalContext& context) {
     statistics.save_scheduled = true;
     return context.reply.simple("Background saving scheduled");
   }
-  Status started = context.actions.start_snapshot();
+  Status started = context.actions.start_save(SavedFile::kRdb);
   if (!started) return context.reply.error(started.error().message);
   context.reply.simple("Background saving started");
 }
 
 // The log's rewrite is a snapshot, behind which the log is cut.
 void bgrewriteaof(LocalContext& context) {
-  if (context.actions.statistics().save_in_progress) {
-    return context.reply.error("ERR Background append only file rewriting already in progress");
-  }
-  if (context.in_transaction) {
-    context.actions.statistics().save_scheduled = true;
-    return context.reply.simple("Background append only file rewriting scheduled");
-  }
-  Status started = context.actions.start_snapshot();
+  Status started = context.actions.start_save(SavedFile::kSnapshot);
   if (!started) return context.reply.error(started.error().message);
-  context.reply.simple("Background append only file rewriting started");
+  const bool waits = context.in_transaction || context.actions.statistics().save_in_progress;
+  context.reply.simple(waits ? "Background append only file rewriting scheduled"
+                             : "Background append only file rewriting started");
 }
 
 void shutdown(LocalContext& context) {
@@ -185,6 +197,7 @@ void shutdown(LocalContext& context) {
     return context.reply.ok();
   }
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
+  if (options.save == ShutdownOptions::Save::kSave && !options.force && refuse_proxied_save(context)) return;
   if (!may_shut_down(context, options)) return;
   if (options.failover) options.now = false;
   Status going = context.actions.shutdown(context.session, options);

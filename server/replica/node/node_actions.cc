@@ -293,16 +293,25 @@ void NodeActions::reset_removed_node(Session& session) {
 
 // ---- The node
 
-void NodeActions::snapshot_and_answer(Session& session) {
+void NodeActions::save_and_answer(Session& session, local::SavedFile file) {
   if (node_.group().raft() == nullptr) return session.writer().error(kNoClusterToSave);
-  node_.clients().dump_file().save([answer = block(session)](const std::optional<Error>& error) {
+  RdbSaver::Saved saved = [answer = block(session)](const std::optional<Error>& error) {
     answer(!error ? std::string() : error->message.starts_with("ERR ") ? error->message : "ERR " + error->message);
-  });
+  };
+  if (file == local::SavedFile::kRdb) {
+    node_.clients().dump_file().save(std::move(saved));
+  } else {
+    node_.clients().dump_file().take_snapshot(std::move(saved));
+  }
 }
 
-Status NodeActions::start_snapshot() {
+Status NodeActions::start_save(local::SavedFile file) {
   if (node_.group().raft() == nullptr) return Error{ErrorCode::kInvalid, std::string(kNoClusterToSave)};
-  node_.clients().dump_file().save_in_background();
+  if (file == local::SavedFile::kRdb) {
+    node_.clients().dump_file().save_in_background();
+  } else {
+    node_.group().snapshots().want_again();
+  }
   return Done{};
 }
 
@@ -378,8 +387,7 @@ Status NodeActions::shutdown(Session& session, const local::ShutdownOptions& opt
     node_.host().stop(0);
     return Done{};
   }
-  const bool saves = options.save == local::ShutdownOptions::Save::kSave && node_.group().raft() != nullptr &&
-                     !node_.settings().values().save_points.empty();
+  const bool saves = options.save == local::ShutdownOptions::Save::kSave && node_.group().raft() != nullptr;
   if (!saves) {
     node_.shut_down(session, options.now);
     return Done{};

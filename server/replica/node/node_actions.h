@@ -78,14 +78,14 @@ class NodeActions final : public local::Actions {
                             bool force) override;
   void replicate(Session& session, std::string_view name) override;
   void reset_removed_node(Session& session) override;
-  void snapshot_and_answer(Session& session) override;
+  void save_and_answer(Session& session, local::SavedFile file) override;
   void sleep(Session& session, std::uint64_t microseconds) override;
   void populate(Session& session, std::uint64_t count, std::string_view prefix, std::uint64_t size) override;
   void log_poison(Session& session, std::span<const std::string_view> arguments) override;
   void allow_poison_reads() override;
   void skip_halting_command(Session& session, std::uint64_t index) override;
   [[nodiscard]] Result<std::string> describe_halt() const override;
-  [[nodiscard]] Status start_snapshot() override;
+  [[nodiscard]] Status start_save(local::SavedFile file) override;
   [[nodiscard]] Status start_audit() override;
   [[nodiscard]] Status transfer_leadership(std::uint64_t to_node) override;
   [[nodiscard]] Status drain(std::uint64_t node, bool drained) override;

@@ -177,7 +177,7 @@ class Export(unittest.TestCase):
             dump.unlink()
             node.ask("CONFIG", "SET", "save", "")
             node.ask("SAVE")
-            self.assertFalse(dump.exists())
+            self.assertTrue(dump.exists())
 
     def test_a_failed_export_leaves_no_file(self):
         for port, options in ((free_ports(1)[0], ()), (self.follower.port, ("--pass", "wrong"))):

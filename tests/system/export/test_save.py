@@ -3,21 +3,36 @@ REDRAFT_SEED repeats a failure."""
 
 import os
 import random
+import shutil
 import signal
 import subprocess
 import threading
 import unittest
+from pathlib import Path
 
-from cluster import SERVER, Cluster, wait_for
+from cluster import SERVER, Cluster, Proxied, RedisServer, StandaloneProxy, wait_for
 from resp import command
+from shards.sharded import Sharded
 
 SEED = int(os.environ.get("REDRAFT_SEED", 50))
-# The save point never comes, and automatic snapshots follow each other slowly while clients write.
-OPTIONS = ["--save", "100000 1000000000", "--snapshot-log-entries", "20", "--snapshot-rate", "1mb"]
+# Automatic snapshots follow each other slowly while clients write.
+OPTIONS = ["--snapshot-log-entries", "20", "--snapshot-rate", "1mb"]
 
 
 def dump_of(node):
     return (node.directory / "dump.rdb").read_bytes()
+
+
+def persistence(connection, *names):
+    info = connection.info("persistence")
+    return [info[f"rdb_{name}"] for name in names]
+
+
+def next_second(connection):
+    """Returns LASTSAVE once a save would change it."""
+    last = connection.ask("LASTSAVE")
+    wait_for(lambda: int(connection.ask("TIME")[0]) > last, "the next second")
+    return last
 
 
 class Save(unittest.TestCase):
@@ -79,6 +94,73 @@ class Save(unittest.TestCase):
     def export(self, node):
         return self.download(node, SERVER, "--export", f"127.0.0.1:{node.port}")
 
+    def test_the_backup_script_of_a_redis(self):
+        cluster = self.enterContext(Proxied(3))
+        self.leader, self.markers = self.enterContext(cluster.connect()), 0
+        follower = cluster.followers()[0]
+        proxy = self.enterContext(StandaloneProxy(cluster.nodes))
+        for server in cluster.wait_leader(), follower, proxy:
+            with server.connect() as connection:
+                last, marker = next_second(connection), self.mark()
+                self.assertEqual(connection.ask("BGSAVE"), b"Background saving started")
+                wait_for(lambda: connection.ask("LASTSAVE") != last, "a new LASTSAVE")
+                path = Path(*(connection.ask("CONFIG", "GET", name)[1].decode() for name in ("dir", "dbfilename")))
+            redis = RedisServer()
+            shutil.copy(path, redis.directory)
+            with redis, redis.connect() as restored:
+                self.assertEqual(restored.ask("GET", marker), b"v")
+
+    def test_only_a_complete_file_is_reported_as_a_save(self):
+        self.start(1)
+        node, = self.cluster.nodes
+        last, dump = next_second(self.leader), node.directory / "dump.rdb"
+
+        def take_snapshots():
+            for words in ("BGREWRITEAOF",), *[("INCR", "n")] * 30, ("DEBUG", "RELOAD"):
+                self.leader.ask(*words)
+        take_snapshots()
+        self.assertEqual((self.leader.ask("LASTSAVE"), dump.exists()), (last, False))
+        self.assertEqual(persistence(self.leader, "saves", "changes_since_last_save"), ["0", "3030"])
+
+        dump.mkdir()  # the new file cannot get its name
+        self.assertIn(b"Cannot write the RDB file", self.leader.call("SAVE").value)
+        self.assertIn(b"Errors trying to SHUTDOWN", self.leader.call("SHUTDOWN", "SAVE").value)
+        self.leader.ask("BGSAVE")
+        wait_for(lambda: persistence(self.leader, "bgsave_in_progress") == ["0"], "end of BGSAVE")
+        take_snapshots()
+        self.assertEqual(persistence(self.leader, "last_bgsave_status", "last_save_time"), ["err", str(last)])
+        self.assertEqual(self.leader.info("persistence")["aof_last_bgrewrite_status"], "ok")
+        self.assertEqual(list(node.directory.glob("dump.rdb*")), [dump])
+
+        dump.rmdir()
+        self.leader.ask("SAVE")
+        self.assertEqual(persistence(self.leader, "last_bgsave_status", "changes_since_last_save"), ["ok", "0"])
+        self.mark()
+        self.leader.ask("DEBUG", "RELOAD")
+        node.stop()
+        self.cluster.start()
+        with self.cluster.connect() as connection:
+            self.assertNotEqual(persistence(connection, "changes_since_last_save"), ["0"])
+
+    def test_a_scheduled_save_hides_the_end_of_the_one_before(self):
+        self.start(1)
+        last = next_second(self.leader)
+        self.leader.send_raw(command("BGSAVE") + command("SET", "late-key", "v") + command("BGSAVE", "SCHEDULE"))
+        self.assertFalse(any(self.leader.read().is_error for _ in range(3)))
+        wait_for(lambda: self.leader.ask("LASTSAVE") != last, "a new LASTSAVE", 60, 0.001)
+        self.assertTrue(b"late-key" in dump_of(self.cluster.nodes[0]))
+
+    def test_a_proxy_refuses_a_save_whose_file_its_client_would_miss(self):
+        shards, machines = self.enterContext(Sharded(2, 1)), self.enterContext(Cluster(3))
+        with machines.followers()[0].connect() as connection:
+            connection.ask("CONFIG", "SET", "cluster-announce-ip", "127.0.0.2")
+        with machines.connect() as leader:
+            wait_for(lambda: b"127.0.0.2" in leader.ask("CLUSTER", "NODES"), "the other address")
+        for cluster in shards, machines:
+            with StandaloneProxy(cluster.nodes) as proxy, proxy.connect() as connection:
+                for words in ("SAVE",), ("BGSAVE",), ("BGSAVE", "SCHEDULE"):
+                    self.assertIn(b"Send the command to the main port", connection.call(*words).value)
+
     def test_save_during_automatic_snapshots(self):
         self.start(1)
         self.keep_writing()
@@ -116,8 +198,7 @@ class Save(unittest.TestCase):
             for node in self.cluster.nodes:
                 if node is not follower:
                     node.kill()
-            connection.ask("CONFIG", "SET", "save", "")
-            self.assertEqual(connection.ask("SAVE"), b"OK", "a snapshot without an RDB file needs no leader")
+            self.assertEqual(connection.ask("DEBUG", "RELOAD"), b"OK", "a snapshot without an RDB file needs no leader")
 
     def test_no_rdb_file_is_written_without_a_quorum(self):
         cluster = self.enterContext(Cluster(3, OPTIONS, short_timeout=True))

@@ -103,7 +103,7 @@ class HttpPort(unittest.TestCase):
         cases = {"QuorumWasLost": {"redraft_quorum_losses_total": "0x10 1x10"},
                  "MembersChanged": {"redraft_member_changes_total": "0x10 1x10"},
                  "NodeCutOff": {"redraft_peer_down_seconds": "0+60x20"},
-                 "SnapshotFailing": {"redis_rdb_last_bgsave_status": "0x20"},
+                 "SnapshotFailing": {"redis_aof_last_bgrewrite_status": "0x20"},
                  "SearchMemoryFull": {"redraft_search_memory_bytes": "95x20",
                                       "redraft_search_memory_max_bytes": "100x20"},
                  "ProxyOutage": {"redraft_proxy_shards_in_outage": "1x20"},

@@ -24,7 +24,7 @@ class LargeStop(unittest.TestCase):
             with node.connect(timeout=120) as connection:
                 connection.ask("DEBUG", "POPULATE", KEYS)
                 filled = user_seconds(node)
-                connection.ask("SAVE")
+                connection.ask("DEBUG", "RELOAD")
             before = user_seconds(node)
             node.signal(signal.SIGTERM)
             os.waitid(os.P_PID, node.pid, os.WEXITED | os.WNOWAIT)

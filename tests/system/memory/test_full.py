@@ -98,7 +98,7 @@ class Data(unittest.TestCase):
             follower.kill()
             client.ask("DEL", *keys[1:])
             fill(client)
-            ask(cluster.wait_leader(), "SAVE")
+            ask(cluster.wait_leader(), "DEBUG", "RELOAD")
             follower.start()
             follower.wait_ready()
             with follower.connect() as reader:
@@ -169,7 +169,7 @@ class Data(unittest.TestCase):
                     errors = [reply for reply in pipeline(client, requests) if reply.is_error]
                     self.assertTrue(not errors or lacks_memory(errors[0]), [error.raw[:100] for error in errors])
                 client.ask("DEL", "k")
-                wait_for(lambda: client.ask("SAVE") and
+                wait_for(lambda: client.ask("DEBUG", "RELOAD") and
                          int(raft_info(cluster.nodes[0])["raft_data_memory_max"]) > limit + 100 * MB, "higher limit")
 
     def test_changes_during_a_snapshot_fit(self):
@@ -180,4 +180,4 @@ class Data(unittest.TestCase):
                 wait_for(lambda: client.info("persistence")["rdb_bgsave_in_progress"] == "1", "snapshot")
                 self.assertFalse(pipeline(client, requests)[0].is_error)
                 fill_list(client, "list", 300)
-                wait_for(lambda: client.ask("SAVE"), "end of the snapshot", 60)
+                wait_for(lambda: client.ask("DEBUG", "RELOAD"), "end of the snapshot", 60)

@@ -40,13 +40,13 @@ class Restarts(unittest.TestCase):
                 for number, size in enumerate([150] + [20] * 8):
                     self.assertEqual([reply for reply in pipeline(client, add(number, size)) if reply.is_error], [])
                 fill(client)
-                wait_for(lambda: client.ask("SAVE"), "snapshot", 60)
+                wait_for(lambda: client.ask("DEBUG", "RELOAD"), "snapshot", 60)
                 self.assert_restarts(cluster.nodes[0])
 
     def test_a_restart_does_not_hold_segments_of_the_log(self):
         with small_cluster(*LONG_LOG, sizes=[256]) as (cluster, client):
             keys = fill(client)
-            client.ask("SAVE")
+            client.ask("DEBUG", "RELOAD")
             for key in keys * 2:
                 pipeline(client, [("DEL", key), ("SET", key, ELEMENT)])
             self.assert_restarts(cluster.nodes[0])
@@ -55,7 +55,7 @@ class Restarts(unittest.TestCase):
         with small_cluster(*LONG_LOG, sizes=[256]) as (cluster, client):
             node, = cluster.nodes
             fill(client)
-            client.ask("SAVE")
+            client.ask("DEBUG", "RELOAD")
             subprocess.run(["redis-benchmark", "-p", str(node.port), *"-c 1 -n 990000 DEL k".split()], check=True,
                            capture_output=True)
             self.assert_restarts(node)

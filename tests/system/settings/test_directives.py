@@ -239,7 +239,6 @@ CASES = {
     "latency-tracking-info-percentiles": Case(42, shows("latencystats", b"p42=")),
     "loglevel": Case("verbose", logs("verbose probe")),
     "log-timestamp-format": Case("iso8601", logs(r"\d{4}-\d\d-\d\dT.* probe")),
-    "save": Case("100000 1", writes_dump),
     "dbfilename": Case("other.rdb", lambda port: writes_dump(port) and (port.leader.directory / "other.rdb").exists()),
     "cluster-announce-hostname": Case("node.test", lambda port: b"node.test" in port.leader.ask("CLUSTER", "NODES"),
                                       ports=("main",)),
@@ -271,6 +270,7 @@ ELSEWHERE = {
     "redis-compat/clients/test_script_safety.py": "busy-reply-threshold",
     "redis-compat/clients/test_follower_slots.py": "cluster-follower-slots",
     "tests/system/edge/test_leaderless.py": "leaderless-wait",
+    "tests/system/export/test_export.py": "save",
     "tests/system/http/test_http.py": "http-show-arguments",
     "tests/system/import/test_replicaof.py": "masterauth",
     "tests/system/membership/test_endpoints.py": "cluster-announce-ip",
@@ -380,7 +380,7 @@ class Directives(unittest.TestCase):
     def test_the_effect_of_config_set(self):
         for cases in self.groups():
             self.check(cases, False, "before")
-            defaults = {name: self.cluster.nodes[0].value(name) for name in cases} | {"save": ""}
+            defaults = {name: self.cluster.nodes[0].value(name) for name in cases}
             fixed = self.config_set({name: case.value for name, case in cases.items()})
             self.check({name: case for name, case in cases.items() if name not in fixed}, True, "after CONFIG SET")
             self.config_set(defaults)

@@ -29,7 +29,7 @@ class LogGrowth(unittest.TestCase):
         with Configured(1, ["snapshot-rate 0", "snapshot-tail-bytes 0"]) as cluster:
             node, = cluster.nodes
             write(node, range(300))  # the values compress well, so the snapshot is small
-            node.ask("SAVE")
+            node.ask("DEBUG", "RELOAD")
             snapshot = raft(node, "raft_snapshot_index")
             write(node, [0] * 200)  # a fixed limit of 256 MB takes a snapshot before 128 MB
             self.assertEqual(raft(node, "raft_snapshot_index"), snapshot)
@@ -44,7 +44,7 @@ class LogGrowth(unittest.TestCase):
         with Configured(1, ["snapshot-rate 1", "log-segment-size 16mb"]) as cluster:  # at this rate, any load is heavy
             node, = cluster.nodes
             write(node, range(100))
-            node.ask("SAVE")
+            node.ask("DEBUG", "RELOAD")
             snapshot = raft(node, "raft_snapshot_index")
             with node.connect() as connection:
                 limit = 5.5 * int(connection.info("memory")["used_memory_dataset"])

@@ -239,7 +239,7 @@ class LostReplies(unittest.TestCase):
 class Plain(LostReplies):
     def save(self, node, index):
         wait_for(lambda: index_of(node, "applied") >= index, "applied writes")
-        ask(node, "SAVE")
+        ask(node, "DEBUG", "RELOAD")
         self.assertGreaterEqual(index_of(node, "snapshot"), index)
 
     def test_the_new_leader_has_restarted_from_a_snapshot(self):

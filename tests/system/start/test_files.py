@@ -142,11 +142,6 @@ class RedisFiles(SingleNode):
         for name in ("dump.rdb", "appendonlydir", "appendonly.aof"):
             self.assertIn(f"{self.directory}/data/{name} holds Redis data", log)
         self.assertIn(f"redraft-admin import {self.directory}/data/dump.rdb", log)
-        node.stop()
-        node.log.unlink()
-        node.start()
-        node.wait_ready()
-        self.assertIn("dump.rdb is not updated by this node", node.log_tail())
 
 
 class Stock(SingleNode):

@@ -130,7 +130,7 @@ class Members(unittest.TestCase):
             node = cluster.nodes[0]
             with node.connect(timeout=60) as connection:
                 connection.ask("DEBUG", "POPULATE", 1_000_000, "key", 100)
-                connection.ask("SAVE")
+                connection.ask("DEBUG", "RELOAD")
             node.stop()
             for number in (signal.SIGTERM, signal.SIGINT):
                 node.start()
