@@ -83,6 +83,7 @@ CheckedNode::CheckedNode(std::unique_ptr<store::Store> store, std::uint64_t appl
 void CheckedNode::replicate(commands::Effects::Send send) {
   effects_ = std::make_unique<commands::Effects>(std::move(send));
   effects_->begin(store());
+  effects_->guard_field_ttls();  // the mirror may be a Redis 7.0
 }
 
 void CheckedNode::apply(const raft::Entry& entry) {
