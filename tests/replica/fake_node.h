@@ -158,8 +158,8 @@ class FakeNode final : public Actions {
   void save_and_answer(Session&, SavedFile) override { done += "save;"; }
   void sleep(Session&, std::uint64_t microseconds) override { done += "sleep " + std::to_string(microseconds) + ";"; }
   Status start_audit() override { return Done{}; }
-  Status start_save(SavedFile file) override {
-    done += file == SavedFile::kRdb ? "bgsave;" : "snapshot;";
+  Status start_save(SavedFile saved) override {
+    done += saved == SavedFile::kRdb ? "bgsave;" : "snapshot;";
     return Done{};
   }
   Status transfer_leadership(std::uint64_t to) override {
