@@ -155,6 +155,8 @@ enum class Feature : std::uint8_t {
                            // last revocation before it, and depends on the proxy's secret.
   kSmallCursors = 7,       // The SCAN commands honour COUNT, and their cursors are below 2^31 (store/scan_cursor.h).
   kWholeRefusals = 7,      // A command that only redraft refuses undoes its script or transaction (refusal.h).
+
+  kPausesForReads = 7,   // Searches can pause a shard's locks, and DBSIZE and KEYS its writes (write_pauses.h).
 };
 
 [[nodiscard]] constexpr std::uint8_t first_level_with(Feature feature) {

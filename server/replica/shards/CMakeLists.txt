@@ -10,7 +10,7 @@ target_link_libraries(shard_map PUBLIC group PRIVATE fmt::fmt)
 add_library(shards
   commit/attempts.cc commit/commit_protocol.cc commit/coordinator.cc commit/fetched_values.cc commit/key_readiness.cc
   commit/key_waits.cc commit/participant.cc commit/remote_queries.cc commit/remote_reads.cc commit/step_channel.cc
-  commit/lock_checks.cc commit/whole_shards.cc
+  commit/lock_checks.cc commit/whole_shards.cc commit/write_pauses.cc
   moves/job_service.cc moves/large_values.cc moves/rebalance_plan.cc moves/rebalancer.cc
   moves/slot_copy.cc moves/slot_mover.cc moves/stream_copy.cc moves/value_copy.cc
   services/catalog_service.cc services/index_changes.cc services/message_forwarder.cc services/remote_scans.cc

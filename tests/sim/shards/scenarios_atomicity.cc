@@ -342,6 +342,19 @@ void play_counted_keys(Stage& stage) {
                   "three keys are counted as " + describe(answers[0]) + " and " + describe(answers[1]));
   }
   stage.require(*renames >= kKeys, "counting the keys starves the writes");
+
+  // These writes each stay on one shard, and at least one of the two keys always exists.
+  const std::vector<Shard*> shards = stage.shuffled_shards();
+  const std::string one = stage.new_key(*shards[0]);
+  const std::string other = stage.new_key(*shards[1]);
+  stage.stop_repeating();
+  stage.wait(2 * kOneSecond_us);
+  stage.must({"SET", one, "1"});
+  stage.repeat(stage.proxy_port(*shards[0]), {{"SET", other, "1"}, {"DEL", one}, {"SET", one, "1"}, {"DEL", other}}, 1);
+  for (int round = 0; round < 20; ++round) {
+    const Answer count = stage.ask(client, {{"DBSIZE"}})[0];
+    stage.require(count.reply.integer > std::int64_t{kKeys}, "four or five keys are counted as " + describe(count));
+  }
   stage.stop_repeating();
   stage.wait(2 * kOneSecond_us);
 }

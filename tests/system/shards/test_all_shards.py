@@ -1,13 +1,28 @@
 """The commands without keys that a leader runs on all shards for a client of the proxy port."""
 
+import itertools
 import unittest
 
 from cluster import wait_for
 from resp import Connection
 from shards.routing import Movable, new_id, pipeline, transaction
 from shards.sharded import ask, cluster_info
+from shards.workloads import Workload
 
 LIBRARY = "#!lua name=library\nredis.register_function('answer', function() return 42 end)"
+
+
+class Relay(Workload):
+    """Creates a key on the next shard and then deletes the previous one, so one or two of its keys always exist."""
+
+    def __init__(self, cluster, seed):
+        super().__init__(cluster, seed, 0)
+        self.keys, self.client.timeout = [cluster.new_key(position) for position in range(3)], 20
+        self.client.ask("SET", self.keys[0], 1)
+
+    def step(self):
+        self.client.ask("SET", self.keys[(self.steps + 1) % 3], 1)
+        self.client.ask("DEL", self.keys[self.steps % 3])
 
 
 class AllShards(unittest.TestCase):
@@ -80,6 +95,21 @@ class AllShards(unittest.TestCase):
                          [("CLIENT", "ONCE", new_id()), ("FLUSHALL",)]):
             self.assertRegex(pipeline(self.proxied, commands)[-1].value, b"^CROSSSLOT A command for all shards")
         self.assertEqual(self.sizes(), [1, 0, 0, 0])
+
+    def test_counts_miss_no_write_that_precedes_one_that_they_see(self):
+        relays = [Relay(self.cluster, seed) for seed in range(3)]
+        for relay in relays:
+            relay.start()
+            self.addCleanup(relay.stop)
+        for count in itertools.count():
+            self.assertGreaterEqual(self.proxied.ask("DBSIZE"), len(self.keys) + len(relays))
+            found = set(self.proxied.ask("KEYS", "*"))
+            for relay in relays:
+                self.assertIsNone(relay.error)
+                self.assertIn(len(found.intersection(relay.keys)), (1, 2))
+            if count >= 300 and all(relay.steps >= 30 for relay in relays):
+                break
+            self.assertLess(count, 100_000, "the counts starve the writes")
 
     def test_counts_and_flushes_are_exact_while_slots_move(self):
         pairs = [word for number in range(300) for word in (f"moving{number}", "x" * 200)]

@@ -60,6 +60,7 @@ class CrossShardCommands {
     enum class Round : std::uint8_t { kPausing, kAsking, kConfirming };
     Round round = Round::kAsking;
     bool is_confirmed = false;         // the answers count only if a further round confirms them
+    bool covers_all_writes = false;    // that round and a pause also cover the writes on one shard
     bool has_answers = false;          // of any attempt
     bool pauses = false;               // a confirmation has failed, so the shards must pause their locks first
     Attempts::Requests requests = {};  // that follow the pause

@@ -1,5 +1,5 @@
 // The part of CrossShardCommands that asks all shards a command without keys, and takes no locks
-// (docs/internals/shards.md, "Commands for all shards").
+// (docs/internals/shards.md, "Reads of all shards").
 
 #include <algorithm>
 #include <cstring>
@@ -50,18 +50,22 @@ std::vector<std::string> scripts_to_share(std::span<const ShardStep> answers) {
 // are locked, so a pause and a request that waits for its locks cannot deadlock.
 void CrossShardCommands::begin_query(Request& request, Attempts::Requests& requests) {
   Query& query = request.query;
-  query.is_confirmed = counts_keys(*request.command) && std::ranges::all_of(requests, [this](const auto& one) {
-                         return has(Feature::kConfirmedCounts, protocol_.network().level_of(one.first));
-                       });
+  const auto all_have = [&](Feature feature) {
+    return std::ranges::all_of(requests,
+                               [&](const auto& one) { return has(feature, protocol_.network().level_of(one.first)); });
+  };
+  query.is_confirmed = counts_keys(*request.command) && all_have(Feature::kConfirmedCounts);
+  query.covers_all_writes = query.is_confirmed && all_have(Feature::kPausesForReads);
   for (auto& [shard, step] : requests) {
     step.last = query.is_confirmed || request.command->id == commands::CommandId::kScan;  // passes over stuck locks
+    step.fetch = query.covers_all_writes;
     step.keys = query.scripts;
   }
   if (!query.is_confirmed || !query.pauses) return;
   query.round = Query::Round::kPausing;
   query.requests = requests;
   for (auto& [shard, step] : requests) {
-    step = {.type = ShardStep::Type::kConfirm, .scope = LockScope::kWholeShard, .wait = true};
+    step = {.type = ShardStep::Type::kConfirm, .scope = LockScope::kWholeShard, .wait = true, .fetch = step.fetch};
   }
 }
 
@@ -73,6 +77,7 @@ bool CrossShardCommands::take_query_answers(Session& session, Request& request, 
     query.answers.push_back(*part.answer);
     confirmations[shard] = {.type = ShardStep::Type::kConfirm,
                             .scope = LockScope::kWholeShard,
+                            .fetch = query.covers_all_writes,
                             .last = true,
                             .readiness = part.answer->readiness};
   }
@@ -84,6 +89,8 @@ bool CrossShardCommands::take_query_answers(Session& session, Request& request, 
   // KEYS may have used up the time that the request has for a second attempt.
   if (!std::exchange(query.has_answers, true)) request.give_up_us = now_.monotonic_us + ShardGate::kWaitMax_us;
   query.round = Query::Round::kConfirming;
+  // Each shard was paused from before the first answer until its own, so the answers need no confirmation.
+  if (std::ranges::all_of(query.answers, &ShardStep::last)) return continue_count(session, request, arguments);
   attempts_.ask_again(*request.attempt, std::move(confirmations));
   session.hold(Hold::kShards);
   return false;

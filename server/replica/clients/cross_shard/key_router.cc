@@ -192,9 +192,10 @@ bool KeyRouter::continue_cross_shard(Session& session, const Command& command, A
 }
 
 std::optional<bool> KeyRouter::pass_gate(Session& session, const Command& command) {
-  if (keys_.keys().empty() && !keys_.uses_all_keys() && !keys_.calls_functions()) return std::nullopt;
+  const bool may_meet_lock = !keys_.keys().empty() || keys_.uses_all_keys() || keys_.calls_functions();
+  if (!may_meet_lock && !gate_.pauses_writes()) return std::nullopt;
   if (planted::is(planted::Bug::kReadOfLockedKey) && command.is(commands::kReadonly)) return std::nullopt;
-  const ShardGate::Passage passage = gate_.admit(session, keys_);
+  const ShardGate::Passage passage = gate_.admit(session, command, keys_);
   if (passage == ShardGate::Passage::kWait) return false;
   if (passage != ShardGate::Passage::kTimedOut) return std::nullopt;
   return answer_locked(session, command);

@@ -77,7 +77,13 @@ ShardGate::Passage ShardGate::decide(const RequestKeys& keys, ShardWait::Start& 
   return verdict == RequestKeys::Verdict::kForeign ? Passage::kForeign : Passage::kPass;
 }
 
-ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
+bool ShardGate::meets_pause() {
+  if (!pauses_writes()) return false;
+  protocol_.pauses().note_waiting_write();
+  return true;
+}
+
+ShardGate::Passage ShardGate::admit(Session& session, const commands::Command& command, const RequestKeys& keys) {
   if (is_health_check(session, keys)) return Passage::kPass;
   Passage passage = decide(keys, session.shard_wait.next, session.command_number, true);
   // Clients of another shard may already have seen a change of the functions that is still locked here.
@@ -85,6 +91,7 @@ ShardGate::Passage ShardGate::admit(Session& session, const RequestKeys& keys) {
       has_recent_lock(is_lock_on_definitions, session.shard_wait.next.index)) {
     passage = Passage::kWait;
   }
+  if (passage == Passage::kPass && !command.is(commands::kReadonly) && meets_pause()) passage = Passage::kWait;
   if (passage == Passage::kWait) {
     session.hold(Hold::kShards);
     held_.push_back(session.id());
@@ -100,7 +107,8 @@ std::uint8_t ShardGate::level_for_scan() const {
 bool ShardGate::admits_run(Session& session) {
   const store::ShardState& shards = state_.store()->shards();
   if (!is_unlocked(shards) || has_reads_before_lock(session)) return false;
-  return !shards.several || !group_.leading() || (protocol_.serving() && protocol_.participant().proposed().empty());
+  if (!shards.several || !group_.leading()) return true;
+  return protocol_.serving() && protocol_.participant().proposed().empty() && !pauses_writes();
 }
 
 bool ShardGate::has_reads_before_lock(Session& session) {
@@ -142,6 +150,7 @@ ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending
   if ((read_keys_.keys().empty() && read.settled) || is_health_check(session, read_keys_)) return Passage::kPass;
   ShardWait::Start& wait = session.shard_wait.read;
   Passage passage = decide(read_keys_, wait, read.number, read.tries);
+  if (passage == Passage::kPass && read.tries && meets_pause()) passage = Passage::kWait;
   const bool is_locked = passage == Passage::kWait || passage == Passage::kTimedOut;
   if (is_locked && planted::is(planted::Bug::kReadOfLockedKey)) passage = Passage::kPass;
   if (passage == Passage::kWait && read.settled) passage = Passage::kTimedOut;

@@ -31,7 +31,7 @@ class ShardGate {
   ShardGate(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Redirects& redirects);
 
   // Decides about the request that is being dispatched, and holds its session if it has to wait.
-  [[nodiscard]] Passage admit(Session& session, const RequestKeys& keys);
+  [[nodiscard]] Passage admit(Session& session, const commands::Command& command, const RequestKeys& keys);
   // Holds the session and returns true if a lock has been proposed since its oldest pending read was dispatched. That
   // read may have to wait, which it cannot do once a later write of its connection is being applied.
   [[nodiscard]] bool hold_behind_reads(Session& session);
@@ -55,6 +55,8 @@ class ShardGate {
   // Returns the feature level at which a proxied client's SCAN runs. Any shard may get its next cursor.
   [[nodiscard]] std::uint8_t level_for_scan() const;
 
+  // Returns true while DBSIZE or KEYS holds back all writes, including those of scripts without declared keys.
+  [[nodiscard]] bool pauses_writes() const { return protocol_.pauses().holds_all_writes(); }
   // Returns true if no simple command of the session has to wait here now.
   [[nodiscard]] bool admits_run(Session& session);
 
@@ -64,6 +66,8 @@ class ShardGate {
   [[nodiscard]] Passage admit_sharded_read(Session& session, const Pending& read, Arguments arguments);
   [[nodiscard]] bool has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const;
   [[nodiscard]] Passage decide(const RequestKeys& keys, ShardWait::Start& wait, std::uint64_t request, bool may_write);
+  // Returns true if a request that may write has to wait until DBSIZE or KEYS has read all shards.
+  [[nodiscard]] bool meets_pause();
 
   Group& group_;
   StateMachine& state_;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/planted.h"
@@ -28,6 +29,7 @@ void CommitProtocol::follow_term() {
   mover_.reset();
   attempts_.reset();
   participant_.reset();
+  pauses_.reset();
   remote_reads_.reset();
   remote_queries_.reset();
   key_waits_.reset();
@@ -40,6 +42,7 @@ void CommitProtocol::turn() {
   has_news_ = false;
   channel_.follow_locks();
   if (term_ == 0) return;
+  pauses_.turn();
   remote_reads_.turn();
   remote_queries_.turn();
   key_waits_.turn();
@@ -54,7 +57,7 @@ std::uint64_t CommitProtocol::next_step_us() const {
   if (term_ == 0) return channel_.serving_term() == 0 ? ~std::uint64_t{0} : 0;
   const bool busy = has_news_ || participant_.work_is_left() || remote_reads_.work_is_left() ||
                     coordinator_.work_is_left() || remote_queries_.work_is_left() || key_waits_.work_is_left();
-  return busy ? 0 : mover_.next_step_us();
+  return busy ? 0 : std::min(mover_.next_step_us(), pauses_.next_step_us());
 }
 
 void CommitProtocol::receive(ShardId from, std::string_view message) {

@@ -10,6 +10,7 @@
 #include "server/replica/shards/commit/remote_queries.h"
 #include "server/replica/shards/commit/remote_reads.h"
 #include "server/replica/shards/commit/step_channel.h"
+#include "server/replica/shards/commit/write_pauses.h"
 #include "server/replica/shards/moves/slot_mover.h"
 
 namespace redraft::replica {
@@ -29,8 +30,8 @@ class CommitProtocol final : private ShardStepListener {
 
   // Returns true if this node leads a shard and has applied all entries of earlier terms.
   [[nodiscard]] bool serving() const { return term_ != 0 && term_ == channel_.serving_term(); }
-  // Returns a number that changes whenever a lock may have ended.
-  [[nodiscard]] std::uint64_t lock_changes() const { return lock_changes_; }
+  // Returns a number that changes whenever a lock or a pause of writes may have ended.
+  [[nodiscard]] std::uint64_t lock_changes() const { return lock_changes_ + pauses_.releases(); }
   // While moves are paused, this shard locks no further slots for them.
   void pause_moves(bool paused) { mover_.set_paused(paused); }
   // Returns a log index that `shard` has applied already.
@@ -40,6 +41,7 @@ class CommitProtocol final : private ShardStepListener {
   }
   [[nodiscard]] StepChannel& channel() { return channel_; }
   [[nodiscard]] Participant& participant() { return participant_; }
+  [[nodiscard]] WritePauses& pauses() { return pauses_; }
   [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
   [[nodiscard]] RemoteQueries& remote_queries() { return remote_queries_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }
@@ -58,7 +60,8 @@ class CommitProtocol final : private ShardStepListener {
   StepChannel channel_;
   Participant participant_{group_, host_, channel_};
   RemoteReads remote_reads_{group_, channel_, participant_};
-  RemoteQueries remote_queries_{group_, channel_, participant_};
+  WritePauses pauses_{group_, channel_, participant_};
+  RemoteQueries remote_queries_{group_, channel_, pauses_};
   KeyWaits key_waits_{group_, channel_};
   Coordinator coordinator_{group_, channel_};
   Attempts attempts_{channel_, coordinator_};

@@ -116,12 +116,12 @@ void Participant::lock_was_met() {
   wanted_until_us_ = channel_.now_us() + kContention_us;
 }
 
-void Participant::pause_for_counts(bool paused) {
-  if (std::exchange(paused_for_counts_, paused) && !paused) serve_queue();
+void Participant::pause_for_reads(bool paused) {
+  if (std::exchange(paused_for_reads_, paused) && !paused) serve_queue();
 }
 
 void Participant::reset() {
-  paused_for_counts_ = false;
+  paused_for_reads_ = false;
   queue_.clear();
   queued_locks_ = {};
   proposed_ = {};
@@ -150,7 +150,7 @@ bool Participant::conflicts(const ShardStep& step, const store::Lock& lock, cons
 }
 
 bool Participant::is_blocked(const ShardStep& step, const store::Lock& lock) const {
-  return paused_for_counts_ || channel_.now_us() < paused_until_us_ || conflicts(step, lock, channel_.shards().locks) ||
+  return paused_for_reads_ || channel_.now_us() < paused_until_us_ || conflicts(step, lock, channel_.shards().locks) ||
          conflicts(step, lock, proposed_) || conflicts(step, lock, queued_locks_);
 }
 

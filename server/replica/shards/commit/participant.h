@@ -37,8 +37,8 @@ class Participant {
   [[nodiscard]] std::uint64_t proposed_count() const { return proposed_count_; }
   // Grants no locks until that time, so that a command that needs all keys gets its turn.
   void pause_until(std::uint64_t monotonic_us) { paused_until_us_ = monotonic_us; }
-  // Grants no locks while DBSIZE or KEYS needs a state without them. The queue is served when the pause ends.
-  void pause_for_counts(bool paused);
+  // Grants no locks while a read of all shards needs a state without them. The queue is served when the pause ends.
+  void pause_for_reads(bool paused);
   [[nodiscard]] bool has_queue() const { return !queue_.empty(); }
 
  private:
@@ -73,7 +73,7 @@ class Participant {
   store::LockTable queued_locks_;  // what they wait for; later requests do not overtake them
   bool queue_is_stale_ = false;
   std::uint64_t paused_until_us_ = 0;
-  bool paused_for_counts_ = false;
+  bool paused_for_reads_ = false;
   std::map<AttemptId, std::uint64_t> unlock_barriers_;  // the read rounds of `is_lock_of_lost_group`
   std::uint64_t wanted_until_us_ = 0;                   // until then no Unlock is deferred
   store::LockTable proposed_;

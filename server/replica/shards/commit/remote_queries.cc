@@ -16,7 +16,11 @@ namespace {
 
 constexpr std::uint64_t kQueryWaitMax_us = 2'000'000;  // a coordinator that still waits repeats its request
 constexpr std::size_t kListedKeysKept = 16;
-constexpr std::uint64_t kCountPauseMax_us = 2'000'000;  // in case the coordinator has failed
+
+// Names an attempt in WritePauses.
+std::string reader_name(const AttemptId& id) {
+  return store::encode(std::string_view("count"), id);
+}
 
 // INFO's reply is an array with four numbers for each database that has keys.
 void write_database_counts(const store::Store& store, resp::Writer& reply) {
@@ -61,19 +65,7 @@ void RemoteQueries::receive(ShardStep step) {
 
 void RemoteQueries::end_pause(const AttemptId& id) {
   waiting_.erase(id);
-  if (paused_until_us_.erase(id) != 0) participant_.pause_for_counts(!paused_until_us_.empty());
-}
-
-// No pause joins another one while a request waits for its lock, so that counts cannot starve writes.
-void RemoteQueries::update_pauses() {
-  std::erase_if(paused_until_us_, [this](const auto& pause) { return channel_.now_us() >= pause.second; });
-  participant_.pause_for_counts(!paused_until_us_.empty());
-  if (!paused_until_us_.empty() && participant_.has_queue()) return;
-  for (const auto& [id, waiting] : waiting_) {
-    if (!waiting.step.wait || !paused_until_us_.emplace(id, channel_.now_us() + kCountPauseMax_us).second) continue;
-    participant_.pause_for_counts(true);
-    participant_.lock_was_met();
-  }
+  pauses_.end(reader_name(id));
 }
 
 bool RemoteQueries::has_recent_lock(std::uint64_t until_index) const {
@@ -83,20 +75,22 @@ bool RemoteQueries::has_recent_lock(std::uint64_t until_index) const {
   });
 }
 
-LockActivity RemoteQueries::lock_activity() const {
+LockActivity RemoteQueries::lock_activity(bool with_writes) const {
   const store::ShardState& shards = channel_.shards();
   LockActivity activity{channel_.serving_term(), shards.locks.changes()};
   for (const auto& [id, lock] : shards.locks.all()) {
     if (lock.is_for_request()) activity.locked.push_back(id);
   }
   for (const auto& [id, decision] : shards.decisions) activity.committed.push_back(id);
+  if (with_writes) activity.writes = channel_.store().change_count();
   return activity;
 }
 
 void RemoteQueries::confirm(const ShardStep& step) {
   const LockActivity seen = store::decode<LockActivity>(step.readiness).value_or(LockActivity());
-  const bool holds =
-      step.wait || (seen.term == channel_.serving_term() && seen.changes == channel_.shards().locks.changes());
+  const bool has_no_writes = !step.fetch || seen.writes == channel_.store().change_count();
+  const bool holds = step.wait || (seen.term == channel_.serving_term() &&
+                                   seen.changes == channel_.shards().locks.changes() && has_no_writes);
   channel_.send(step.id.shard, {.type = ShardStep::Type::kConfirmed,
                                 .id = step.id,
                                 .outcome = holds ? StepOutcome::kOk : StepOutcome::kChanged,
@@ -108,9 +102,7 @@ void RemoteQueries::confirm(const ShardStep& step) {
 bool RemoteQueries::may_run(const Waiting& waiting) const {
   if (waiting.round > group_.reads().passed() || waiting.batch > group_.resolved_batch()) return false;
   const ShardStep& step = waiting.step;
-  if (step.wait) {
-    return paused_until_us_.contains(step.id) && participant_.proposed().empty() && !has_recent_lock(~std::uint64_t{0});
-  }
+  if (step.wait) return pauses_.is_settled(reader_name(step.id)) && !has_recent_lock(~std::uint64_t{0});
   if (step.type != ShardStep::Type::kQuery) return true;
   return step.last ? !has_recent_lock(waiting.index) : !channel_.shards().locks.blocks_any(waiting.index);
 }
@@ -120,10 +112,13 @@ bool RemoteQueries::work_is_left() const {
 }
 
 void RemoteQueries::turn() {
-  update_pauses();
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     Waiting& waiting = next->second;
     bool ended = channel_.now_us() >= waiting.until_us;
+    if (waiting.step.wait && !ended) {
+      using enum WritePauses::Scope;
+      pauses_.try_begin(reader_name(next->first), waiting.step.fetch ? kAllWrites : kLocks);
+    }
     if (may_run(waiting)) {
       if (waiting.step.type == ShardStep::Type::kPoll) answer_poll(waiting.step);
       if (waiting.step.type == ShardStep::Type::kConfirm) confirm(waiting.step);
@@ -136,7 +131,6 @@ void RemoteQueries::turn() {
 void RemoteQueries::reset() {
   waiting_.clear();
   listed_keys_.clear();
-  paused_until_us_.clear();
 }
 
 void RemoteQueries::answer_poll(const ShardStep& step) {
@@ -180,10 +174,12 @@ bool RemoteQueries::answer_query(Waiting& waiting) {
     waiting.until_us = ~std::uint64_t{0};
     return false;
   }
-  if (step.last) answer.readiness = store::encode(lock_activity());
-  // KEYS may have taken a large part of the pause.
-  if (const auto pause = paused_until_us_.find(step.id); pause != paused_until_us_.end()) {
-    pause->second = channel_.now_us() + kCountPauseMax_us;
+  if (step.last) answer.readiness = store::encode(lock_activity(step.fetch));
+  if (const std::string name = reader_name(step.id); step.fetch) {
+    answer.last = pauses_.is_settled(name);
+    pauses_.end(name);
+  } else {
+    pauses_.extend(name);  // KEYS may have taken a large part of the pause
   }
   if (context.command->id == commands::CommandId::kInfo) write_info_(context);
   if (context.command->id == commands::CommandId::kKeys) listed_keys_.push_back(step.id);

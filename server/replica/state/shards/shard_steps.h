@@ -117,7 +117,7 @@ struct ShardStep {
     kConfirm,    // watched, last: it belongs to the second round. With a wider scope, see remote_queries.h
     kConfirmed,  // answers kConfirm: outcome, last: as in the request
     kQuery,      // db, probes: one command without keys. The answer has slots, index: the key count, data: the reply.
-                 // See remote_queries.h for last, readiness and keys
+                 // See remote_queries.h for last, fetch, readiness and keys
     kPoll,       // probes, index: a state from before the poll. The answer has outcome and readiness
     kAwait,      // probes. The answer is kChanged once a command would not block, or kOk after a while
   };
