@@ -40,7 +40,8 @@ class Scan {
  public:
   virtual ~Scan() = default;
   // Requires the same complete index in each call, updated for all changes of `store`, and a read in progress
-  // (Store::begin_read). Keys and hash fields that have expired by the read's clock do not match.
+  // (Store::begin_read). Keys and hash fields that have expired by the read's clock do not match. Until `encode` or
+  // `take_result` is called, a further call after kDone brings the result up to date again.
   [[nodiscard]] virtual Result<Progress> advance(Index& index, const store::Store& store, std::size_t steps) = 0;
   // Encodes a part of the result, and needs neither the index nor the store. `take_result` encodes whatever is left.
   // Both functions require that `advance` has returned kDone.

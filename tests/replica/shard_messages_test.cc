@@ -68,6 +68,8 @@ TEST(ShardMessages, TheServicesKeepTheirBytes) {
   expect_bytes(SlotLocation{true, 2, 3, 4}, {1, 2, 3, 4});
   expect_bytes(ScanRequest{ScanRequest::Kind::kEnd, "s", 3, true, 4, 5, 6, 7, {"a"}},
                {2, 1, 's', 3, 1, 4, 5, 6, 7, 1, 1, 'a'});
+  expect_bytes(ScanRequest{.kind = ScanRequest::Kind::kFetchIfUnchanged, .stamp = "t"},
+               {3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 't'});
   expect_bytes(ScanResponse{ScanResponse::Kind::kPiece, 3, 4, 5, slots_8_and_9(), "d"}, {2, 3, 4, 5, 1, 8, 9, 1, 'd'});
   expect_bytes(Catalog{{"h", 2}, {{"n", "v"}}, {{"u", 3, "r"}}, "s"},
                {1, 'h', 2, 1, 1, 'n', 1, 'v', 1, 1, 'u', 3, 1, 'r', 1, 's'});

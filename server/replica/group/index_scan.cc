@@ -39,10 +39,12 @@ void IndexScan::await_clock() {
 void IndexScan::restart() {
   scan_.reset();
   is_encoding_ = false;
+  caught_up_at_.reset();
 }
 
 bool IndexScan::can_advance() const {
   if (is_encoding_) return true;
+  if (is_open_ && caught_up_at_ == group_.state().applied()) return false;
   const Result<search::Indexes::View> view = indexes_.find(search_.index);
   return !view || view->definition_id != search_.definition_id || (view->complete && !awaits_clock());
 }
@@ -74,6 +76,10 @@ Result<search::Progress> IndexScan::advance(std::size_t steps) {
     return search::Progress::kMore;
   }
   if (!progress || *progress == search::Progress::kMore) return progress;
+  if (is_open_) {
+    caught_up_at_ = group_.state().applied();
+    return search::Progress::kMore;
+  }
   is_encoding_ = true;
   if (!sole_) served_slots_ = store.shards().slots.served();
   return scan_->encode(steps);

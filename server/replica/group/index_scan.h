@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/result.h"
@@ -30,6 +31,11 @@ class IndexScan {
   [[nodiscard]] const store::SlotSet& served_slots() const { return served_slots_; }
   // Discards the progress, and its memory.
   void restart();
+  // A scan that is kept open does not end. Once it has caught up, it follows the entries that are applied.
+  void keep_open(bool open) { is_open_ = open; }
+  [[nodiscard]] bool has_caught_up() const { return caught_up_at_.has_value(); }
+  // Returns true once later entries no longer change the result.
+  [[nodiscard]] bool is_final() const { return is_encoding_; }
 
  private:
   [[nodiscard]] bool awaits_clock() const;
@@ -43,6 +49,8 @@ class IndexScan {
   std::unique_ptr<search::Scan> scan_;
   std::uint64_t index_id_ = 0;
   bool is_encoding_ = false;  // the hits are final, so later changes do not matter
+  bool is_open_ = false;
+  std::optional<raft::LogIndex> caught_up_at_;  // the applied index at which the open scan last had all hits
   store::SlotSet served_slots_;
 
   // Keys that have expired by this time do not match. The time is fixed, so that one entry is enough to commit it.

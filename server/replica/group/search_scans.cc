@@ -4,6 +4,7 @@
 #include <exception>
 #include <utility>
 
+#include "base/check.h"
 #include "base/out_of_memory.h"
 #include "server/commands/memory/transient_memory.h"
 
@@ -58,7 +59,8 @@ std::uint64_t SearchScans::bytes_max() const {
                   machine.known() ? machine.budget() / 2 : commands::kNoTransientMax);
 }
 
-SearchScans::Id SearchScans::start(std::vector<std::string> command, std::string statistics, Done done) {
+SearchScans::Id SearchScans::start(std::vector<std::string> command, std::string statistics, Ending ending,
+                                   Reached reached, Done done) {
   Job& job = jobs_[++last_id_];
   job.command = std::move(command);
   job.statistics = std::move(statistics);
@@ -67,9 +69,18 @@ SearchScans::Id SearchScans::start(std::vector<std::string> command, std::string
     job.read = group_.poison().reads().identify(known->id, 0, arguments);
   }
   job.done = std::move(done);
-  job.lost_barrier = !barriers_can_pass();
-  if (!job.lost_barrier) job.round = begin_barrier();
+  job.ending = ending;
+  job.reached = std::move(reached);
+  await_barrier(job);
   return last_id_;
+}
+
+void SearchScans::finish(Id id) {
+  Job& job = jobs_.at(id);
+  ensure(job.ending == Ending::kOnRequest, "only an open scan is asked to end");
+  job.ending = Ending::kAtOnce;
+  if (job.scan) job.scan->keep_open(false);
+  await_barrier(job);
 }
 
 SearchScans::Id SearchScans::scan_and_merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read,
@@ -120,10 +131,13 @@ bool SearchScans::barriers_can_pass() const {
 
 void SearchScans::rounds_cancelled() {
   for (auto& [id, job] : jobs_) {
-    if (job.lost_barrier || job.round <= group_.reads().passed()) continue;
-    job.lost_barrier = !barriers_can_pass();
-    if (!job.lost_barrier) job.round = begin_barrier();
+    if (!job.lost_barrier && job.round > group_.reads().passed()) await_barrier(job);
   }
+}
+
+void SearchScans::await_barrier(Job& job) {
+  job.lost_barrier = !barriers_can_pass();
+  if (!job.lost_barrier) job.round = begin_barrier();
 }
 
 // ---- Slices
@@ -213,7 +227,10 @@ void SearchScans::advance(Jobs::iterator at) {
     progress = Error{ErrorCode::kInvalid, std::string("ERR ") + error.what()};
   }
   at->second.work_ns += host_.measure_ns() - begin_ns;
-  if (progress && *progress == search::Progress::kMore) return admit_or_restart(at->second);
+  if (progress && *progress == search::Progress::kMore) {
+    admit_or_restart(at->second);
+    return report_milestone(at->second);
+  }
   Job job = remove(at);
   if (job.done) group_.poison().reads().completed(job.read.id);
   if (job.done && !progress) return job.done(progress.error(), {});
@@ -253,12 +270,20 @@ Status SearchScans::prepare(Job& job) {
       commands::prepare_search(*group_.state().store(), indexes_, command->id, arguments, bytes_max(), job.statistics);
   if (!search) return search.error();
   job.scan.emplace(group_, indexes_, now_, *std::move(search), false);
+  job.scan->keep_open(job.ending == Ending::kOnRequest);
   return redraft::Done{};
 }
 
 // Decides about a job that needs another slice.
 void SearchScans::admit_or_restart(Job& job) {
-  if (job.admitted || !job.scan) return;
+  if (!job.scan) return;
+  // A scan that has caught up waits for other shards, whose scans may be waiting for admission behind such scans too.
+  if (job.scan->has_caught_up()) {
+    if (std::exchange(job.admitted, false)) --admitted_;
+    job.is_long = false;
+    return;
+  }
+  if (job.admitted) return;
   // A search that waits for its index or for an entry does not keep the others from running.
   const bool waits = job.merge == nullptr && !job.scan->can_advance();
   job.is_long = job.is_long || !waits;
@@ -269,6 +294,17 @@ void SearchScans::admit_or_restart(Job& job) {
     job.merge.reset();
     job.scan->restart();
   }
+}
+
+void SearchScans::report_milestone(Job& job) {
+  if (!job.reached || !job.scan) return;
+  const Milestone milestone = job.scan->is_final()        ? Milestone::kFinal
+                              : job.scan->has_caught_up() ? Milestone::kCaughtUp
+                                                          : Milestone::kNone;
+  if (milestone <= job.milestone) return;
+  job.milestone = milestone;
+  const Reached reached = job.reached;  // a copy, because the call may destroy the job
+  reached(milestone);
 }
 
 }  // namespace redraft::replica

@@ -28,6 +28,14 @@ class SearchScans {
   using Done = std::function<void(Result<std::string>, const store::SlotSet& slots)>;
   // Receives the finished merge, or an error line, and the time that was spent on the search.
   using Merged = std::function<void(Result<std::unique_ptr<search::Merge>>, std::uint64_t work_ns)>;
+  enum class Milestone : std::uint8_t {
+    kNone,
+    kCaughtUp,  // an open scan has all hits, and needs little time to end
+    kFinal,     // later entries do not change the result, but it still has to be encoded
+  };
+  // Is told of each milestone once, unless the scan ends in the same slice. It may start and cancel scans.
+  using Reached = std::function<void(Milestone)>;
+  enum class Ending : std::uint8_t { kAtOnce, kOnRequest };
 
   static constexpr std::size_t kLongSearchesMax = 8;
   // While the merges together hold more than this, the oldest merge is the only long search that continues.
@@ -57,8 +65,10 @@ class SearchScans {
 
   // Waits for a read barrier and for the index to be complete, scans, and calls `done` once, never from inside `start`.
   // `command` is a whole FT.SEARCH, FT.AGGREGATE, FT.TAGVALS or FT.INFO. Permissions are not checked.
-  // `statistics` is for commands::prepare_search.
-  Id start(std::vector<std::string> command, std::string statistics, Done done);
+  // `statistics` is for commands::prepare_search. With Ending::kOnRequest, the scan stays open until `finish`.
+  Id start(std::vector<std::string> command, std::string statistics, Ending ending, Reached reached, Done done);
+  // Lets an open scan end, after another read barrier.
+  void finish(Id id);
   // Scans and merges a search that has passed its barrier. `merged` may be called from inside this function. It gets
   // IndexScan::kOutdated if the index is dropped or altered.
   Id scan_and_merge(const commands::PreparedSearch& search, const PoisonReads::SlicedRead& read, Merged merged);
@@ -86,6 +96,9 @@ class SearchScans {
     PoisonReads::SlicedRead read;
     std::uint64_t round = 0;
     bool lost_barrier = false;
+    Ending ending = Ending::kAtOnce;
+    Milestone milestone = Milestone::kNone;
+    Reached reached;
     Done done;
     Merged merged;
     std::shared_ptr<const search::Request> request;
@@ -104,7 +117,9 @@ class SearchScans {
   void advance(Jobs::iterator at);
   [[nodiscard]] Result<search::Progress> run_slice(Job& job, std::string& result);
   [[nodiscard]] Status prepare(Job& job);
+  void await_barrier(Job& job);
   void admit_or_restart(Job& job);
+  void report_milestone(Job& job);
   [[nodiscard]] Job remove(Jobs::iterator at);
   void check_memory();
   void build();

@@ -59,6 +59,7 @@ ShardServices::ShardServices(Node& node)
       job_commands_(calls_, node.clients(), node.control_plane()),
       catalog_(calls_, node.host(), node.cluster()),
       searches_(node.clients().searches()),
+      remote_scans_(calls_, searches_.scans(), node.commit_protocol().pauses()),
       index_changes_(calls_, node.commit_protocol()),
       forwarder_(calls_, node.settings()) {
   searches_.reach_other_shards(calls_);

@@ -89,7 +89,7 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   JobCommands job_commands_;
   CatalogService catalog_;
   Searches& searches_;
-  RemoteScans remote_scans_{calls_, searches_.scans()};
+  RemoteScans remote_scans_;
   IndexChanges index_changes_;
   LeaderSpread spread_{node_};
   MessageForwarder forwarder_;

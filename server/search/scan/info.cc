@@ -47,6 +47,7 @@ class InfoScan final : public Scan {
       if (fields[i].graph != nullptr) totals.vector_bytes += fields[i].graph->nodes().memory();
     }
     totals.inverted_bytes = fields.memory() - totals.vector_bytes;
+    result_ = {};
     for (const std::uint64_t* total : totals.all()) result_.count(*total);
     result_.string(data.last_failure().reason);
     result_.string(data.last_failure().key);

@@ -48,14 +48,15 @@ class SearchScan final : public Scan, private HitSink {
       restart();
       return Progress::kMore;
     }
-    if (!best_->is_prepared()) return Progress::kMore;
-    matcher_.reset();
-    result_.count(total_);
-    result_.count(best_->skipped_count());
-    return Progress::kDone;
+    return best_->is_prepared() ? Progress::kDone : Progress::kMore;
   }
 
   Progress encode(std::size_t steps) override {
+    if (matcher_) {
+      matcher_.reset();
+      result_.count(total_);
+      result_.count(best_->skipped_count());
+    }
     const bool is_done = best_->drain([&](const BestHits::Entry& entry, bool is_on_page) {
       if (is_on_page) encode_row(entry);
       charge_steps(steps, 10 + entry.row.size() / 256);

@@ -11,6 +11,8 @@
 namespace redraft::search {
 namespace {
 
+constexpr std::size_t kTagStepsPerYield = 4000;
+
 // Copies a field's tags in order, and corrects the copy with the index's change log.
 class TagValuesScan final : public Scan {
  public:
@@ -18,6 +20,7 @@ class TagValuesScan final : public Scan {
 
   Result<Progress> advance(Index& index, const store::Store& store, std::size_t steps) override {
     IndexData& data = index.data();
+    breather_ = &data.breather();
     const bool is_current = data.follow_clock(store, steps, seen_id_);
     seen_id_ = data.next_id();
     if (!is_current) return Progress::kMore;
@@ -47,16 +50,22 @@ class TagValuesScan final : public Scan {
     }
     if (bytes_ > memory_max_.bytes) return memory_max_.error();
     if (bytes_ > kResultBytesMax) return over_limit("the result", kResultBytesMax, "bytes");
-    if (at != terms.end()) return Progress::kMore;
-    for (; !tags_.empty(); tags_.erase(tags_.begin())) {
-      yields.step(tags_.begin()->size());
-      result_.string(*tags_.begin());
-    }
-    log_.reset();
-    return Progress::kDone;
+    return at == terms.end() ? Progress::kDone : Progress::kMore;
   }
 
-  std::string take_result() override { return result_.take(); }
+  Progress encode(std::size_t steps) override {
+    log_.reset();
+    for (steps = std::max<std::size_t>(steps, 1); steps > 0 && !tags_.empty(); tags_.erase(tags_.begin())) {
+      charge_steps(steps, 2 + tags_.begin()->size() / 256);
+      result_.string(*tags_.begin());
+    }
+    return tags_.empty() ? Progress::kDone : Progress::kMore;
+  }
+
+  std::string take_result() override {
+    while (encode(kTagStepsPerYield) == Progress::kMore) breather_->breathe();
+    return result_.take();
+  }
 
  private:
   void add(const std::string& tag) {
@@ -67,6 +76,7 @@ class TagValuesScan final : public Scan {
 
   std::size_t field_;
   MemoryMax memory_max_;
+  store::Breather* breather_ = nullptr;
   DocumentId seen_id_ = 0;
   std::shared_ptr<ChangeLog> log_;
   std::optional<std::string> last_copied_;

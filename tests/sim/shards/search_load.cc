@@ -66,8 +66,8 @@ Answer SearchLoad::ask(Command command) {
 void SearchLoad::write_documents() {
   for (const Document& document : documents_) {
     const std::string& key = document.key;
-    static_cast<void>(
-        load_.insist(key, {uses_json_ ? Command{"JSON.SET", key, "$", R"({"n":0})"} : Command{"HSET", key, "n", "0"}}));
+    static_cast<void>(load_.insist(key, {uses_json_ ? Command{"JSON.SET", key, "$", R"({"n":0,"b":0})"}
+                                                    : Command{"HSET", key, "n", "0", "b", "0"}}));
     static_cast<void>(load_.insist(key, {move_vector(document)}));
   }
   const Answer created = ask(create_command(indexes_[0]));
@@ -123,12 +123,16 @@ Command SearchLoad::move_vector(const Document& document) {
 // A transaction over two shards can be acknowledged while one of its documents is still locked and unchanged.
 void SearchLoad::increment(ClusterClient& client) {
   std::vector<Document*> changed(random_.between(1, 2));
+  const char* const add = uses_json_ ? "JSON.NUMINCRBY" : "HINCRBY";
   std::vector<Command> pipeline{{"MULTI"}};
   for (Document*& document : changed) {
     document = &documents_[random_.below(documents_.size())];
     ++document->sent;
-    pipeline.push_back({uses_json_ ? "JSON.NUMINCRBY" : "HINCRBY", document->key, "n", "1"});
+    pipeline.push_back({add, document->key, "n", "1"});
   }
+  const std::string amount = std::to_string(random_.between(1, 1000));
+  pipeline.push_back({add, changed.front()->key, "b", "-" + amount});
+  pipeline.push_back({add, changed.back()->key, "b", amount});
   pipeline.push_back(move_vector(*changed[0]));
   pipeline.push_back({"EXEC"});
   client.send(changed[0]->key, std::move(pipeline), [this, &client, changed](const std::vector<Answer>& answers) {
@@ -137,7 +141,7 @@ void SearchLoad::increment(ClusterClient& client) {
       Document& document = *changed[i];
       if (answer.fate == Fate::kRefused) --document.sent;
       if (answer.fate != Fate::kDone) continue;
-      if (answer.reply.elements.size() != changed.size() + 1 ||
+      if (answer.reply.elements.size() != changed.size() + 3 ||
           answer.reply.elements[i].type == resp::Reply::Type::kError) {
         return cluster_.fail("an increment of " + document.key + " has failed: " + answer.reply.text);
       }
@@ -149,6 +153,7 @@ void SearchLoad::increment(ClusterClient& client) {
 
 Command SearchLoad::create_command(const Index& index) const {
   Command command{"FT.CREATE", index.name, "ON", uses_json_ ? "JSON" : "HASH", "PREFIX", "1", "doc:", "SCHEMA"};
+  command.insert(command.end(), {uses_json_ ? "$.b" : "b", "AS", "b", "NUMERIC"});
   command.insert(command.end(), {uses_json_ ? "$.n" : "n", "AS", "n", "NUMERIC", uses_json_ ? "$.v" : "v", "AS", "v"});
   command.insert(command.end(),
                  {"VECTOR", "HNSW", "8", "TYPE", "FLOAT32", "DIM", "2", "DISTANCE_METRIC", "L2", "M", "2"});
@@ -179,7 +184,7 @@ void SearchLoad::change_index(ClusterClient& client) {
 
 SearchLoad::Search SearchLoad::begin_search(const Index& index) {
   if (random_.chance(1, 3)) return {&index, index, documents_, 0, false, random_.between(1, kDocuments - 2)};
-  const bool aggregates = random_.chance(1, 4);
+  const bool aggregates = random_.chance(1, 2);
   const bool finds_all = aggregates || random_.chance(1, 2);
   const std::int64_t minimum = finds_all ? 0 : documents_[random_.below(documents_.size())].seen;
   return {&index, index, documents_, minimum, aggregates};
@@ -195,8 +200,9 @@ Command SearchLoad::command_of(const Search& search) {
   }
   const std::string query = "@n:[" + std::to_string(search.minimum) + " +inf]";
   if (!search.aggregates) return {"FT.SEARCH", search.index->name, query, "RETURN", "1", "n", "LIMIT", "0", "100"};
-  return {
-      "FT.AGGREGATE", search.index->name, query, "GROUPBY", "0", "REDUCE", "COUNT", "0", "REDUCE", "SUM", "1", "@n"};
+  Command command{"FT.AGGREGATE", search.index->name, query, "GROUPBY", "0", "REDUCE", "COUNT", "0"};
+  command.insert(command.end(), {"REDUCE", "SUM", "1", "@n", "REDUCE", "SUM", "1", "@b"});
+  return command;
 }
 
 void SearchLoad::search(ClusterClient& client) {
@@ -257,6 +263,10 @@ Verdict SearchLoad::check_totals(const Search& search, const resp::Reply& reply)
   if (reply.elements.size() != 2) return "has " + std::to_string(reply.elements.size()) + " elements";
   const std::int64_t count = counter_in(reply.elements[1].elements.at(1));
   if (std::cmp_not_equal(count, documents_.size())) return "counts " + std::to_string(count) + " documents";
+  const std::int64_t balance = counter_in(reply.elements[1].elements.at(5));
+  if (balance != 0) {
+    return "sees a part of a transaction: the balances add up to " + std::to_string(balance);
+  }
   std::int64_t low = 0;
   std::int64_t high = 0;
   for (const Document& document : search.before) low += document.seen;

@@ -13,6 +13,8 @@ namespace redraft::sim::shards {
 // Clients that change documents, search them at any node, and create and drop indexes. Each document holds a counter
 // that only grows, so the replies that came before a search and the writes that were sent during it bound its result.
 // Each document also has a vector, which changes often but stays near a point that depends on the document's number.
+// A second number is a balance. Transactions keep the sum of the balances at 0, so a search that sees half of one
+// fails.
 class SearchLoad {
  public:
   SearchLoad(Cluster& cluster, Load& load);

@@ -113,7 +113,7 @@ Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& re
     std::vector<std::string> storage;
     running.definition = definition_digest(store, running.search.index);
     running.gathering = std::make_unique<ShardScans>(
-        *calls_, store::encode(store.shards().self, self_.node, self_.boot, ++last_gathered_),
+        *calls_, stamps_, store::encode(store.shards().self, self_.node, self_.boot, ++last_gathered_),
         commands::resolved_search(store, id, running.search.index, arguments, storage), running.definition,
         scans_.bytes_max(), running.search.uses_statistics);
   }

@@ -86,6 +86,7 @@ class Searches {
   const Self& self_;
   ShardCalls* calls_ = nullptr;
   std::uint64_t last_gathered_ = 0;
+  ShardScans::Stamps stamps_;
 
   std::map<SessionId, Running> running_;
   std::vector<SessionId> ended_;  // the sessions whose search has got its outcome since the last `turn`

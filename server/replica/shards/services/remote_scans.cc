@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "server/commands/feature_level.h"
 #include "server/replica/state/shards/shard_steps.h"
@@ -34,7 +35,8 @@ bool has_older_shard(const ShardNetwork& network) {
   return std::ranges::any_of(network.shards(), is_older);
 }
 
-RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans) : calls_(calls), local_(scans) {
+RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans, WritePauses& write_pauses)
+    : calls_(calls), local_(scans), write_pauses_(write_pauses) {
   calls_.network().serve(ShardChannel::kSearch, [this](std::string_view request, ShardNetwork::Respond respond) {
     serve(request, std::move(respond));
   });
@@ -53,10 +55,14 @@ void RemoteScans::serve(std::string_view bytes, ShardNetwork::Respond respond) {
   std::optional<ScanRequest> request = store::decode<ScanRequest>(bytes);
   if (!request || term_ == 0) return respond(scan_status(ScanResponse::Kind::kLost));
   if (request->pauses_moves) pauses_[request->search] = calls_.now_us() + kMovePause_us;
-  if (request->kind == ScanRequest::Kind::kFetch) return fetch(*std::move(request), std::move(respond));
-  if (request->kind == ScanRequest::Kind::kEnd) {
+  const auto scan = scans_.find(request->search);
+  if (request->kind == ScanRequest::Kind::kRenew) {
+    if (scan != scans_.end()) scan->second.renewed_us = calls_.now_us();
+  } else if (request->kind == ScanRequest::Kind::kEnd) {
     pauses_.erase(request->search);
-    if (const auto scan = scans_.find(request->search); scan != scans_.end()) drop(scan);
+    if (scan != scans_.end()) drop(scan);
+  } else {
+    return fetch(*std::move(request), std::move(respond));
   }
   respond({});
 }
@@ -67,14 +73,15 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
   if (is_new && request.offset == 0 && request.arguments.size() >= 2) {
     if (found != scans_.end()) drop(found);
     keep_older_plan(calls_.network(), request.arguments);
-    Scan scan{.number = request.scan,
+    Scan scan{.stage = request.kind == ScanRequest::Kind::kPrepare ? Stage::kPreparing : Stage::kEnding,
+              .number = request.scan,
               .definition = request.definition,
               .command = std::move(request.arguments),
               .statistics = std::move(request.statistics),
               .arrival_index = calls_.group().state().applied().value,
               .arrival_us = calls_.now_us()};
+    if (request.kind == ScanRequest::Kind::kFetchIfUnchanged) scan.stamp = std::move(request.stamp);
     found = scans_.emplace(request.search, std::move(scan)).first;
-    start_if_unlocked(found->first, found->second);
   }
   if (found == scans_.end() || found->second.number != request.scan) {
     return respond(scan_status(ScanResponse::Kind::kLost));
@@ -85,7 +92,44 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
   if (request.offset != 0 && !continues_result) return respond(scan_status(ScanResponse::Kind::kLost));
   scan.asked_us = calls_.now_us();
   scan.respond = std::move(respond);
-  if (scan.outcome && send_piece(scan, request.offset)) drop(found);
+  if (request.kind == ScanRequest::Kind::kPause && scan.stage == Stage::kReady) scan.stage = Stage::kAwaitsPause;
+  if (request.kind == ScanRequest::Kind::kFetchIfUnchanged && scan.stage == Stage::kPaused && !scan.outcome) {
+    scan.stage = Stage::kEnding;
+    local_.finish(*scan.running);
+  }
+  advance(found->first, scan);
+  if (respond_if_due(scan, request.offset)) drop(found);
+}
+
+// While the stamp stays the same, no write across shards has locked or changed a key here, and no slot has moved.
+std::string RemoteScans::present_stamp() const {
+  const store::SlotSet& slots = calls_.shard().slots.served();
+  return slots.empty() ? std::string() : store::encode(term_, calls_.shard().locks.changes(), slots);
+}
+
+void RemoteScans::advance(const std::string& search, Scan& scan) {
+  if (scan.outcome) return;
+  if (scan.stamp && *scan.stamp != present_stamp()) return give_up(search, scan);
+  if (!scan.running) return start_if_unlocked(search, scan);
+  advance_pause(search, scan);
+}
+
+void RemoteScans::advance_pause(const std::string& search, Scan& scan) {
+  if (scan.stage == Stage::kAwaitsPause && write_pauses_.try_begin(search, WritePauses::Scope::kLocks)) {
+    scan.stage = Stage::kAwaitsLocks;
+  }
+  if (scan.stage != Stage::kAwaitsLocks) return;
+  if (!write_pauses_.has(search)) return give_up(search, scan);
+  if (!write_pauses_.is_settled(search) || calls_.shard().locks.blocks_any()) return;
+  write_pauses_.extend(search);
+  scan.stamp = present_stamp();
+  scan.stage = Stage::kPaused;
+}
+
+void RemoteScans::give_up(const std::string& search, Scan& scan) {
+  if (scan.running) local_.cancel(*std::exchange(scan.running, std::nullopt));
+  write_pauses_.end(search);
+  scan.outcome = {.kind = ScanResponse::Kind::kChanged};
 }
 
 // A lock may belong to a write that has been acknowledged on another shard, so the scan must see its result.
@@ -95,10 +139,14 @@ void RemoteScans::start_if_unlocked(const std::string& search, Scan& scan) {
     scan.outcome = {.kind = ScanResponse::Kind::kFailed};
     scan.result = kLockedError;
   } else if (check_definition(scan)) {
-    scan.running = local_.start(std::vector(scan.command), scan.statistics,
-                                [this, search](Result<std::string> result, const store::SlotSet& slots) {
-                                  scanned(search, std::move(result), slots);
-                                });
+    const auto ending =
+        scan.stage == Stage::kPreparing ? SearchScans::Ending::kOnRequest : SearchScans::Ending::kAtOnce;
+    scan.running = local_.start(
+        std::vector(scan.command), scan.statistics, ending,
+        [this, search](SearchScans::Milestone milestone) { reached(search, milestone); },
+        [this, search](Result<std::string> result, const store::SlotSet& slots) {
+          scanned(search, std::move(result), slots);
+        });
   }
 }
 
@@ -110,6 +158,21 @@ bool RemoteScans::check_definition(Scan& scan) const {
   return false;
 }
 
+void RemoteScans::reached(const std::string& search, SearchScans::Milestone milestone) {
+  const auto found = scans_.find(search);
+  Scan& scan = found->second;
+  if (milestone == SearchScans::Milestone::kCaughtUp) {
+    ensure(scan.stage == Stage::kPreparing, "only a prepared scan stays open");
+    scan.stage = Stage::kReady;
+  } else if (scan.stamp && *scan.stamp != present_stamp()) {
+    give_up(search, scan);
+  } else {
+    scan.stamp.reset();
+    write_pauses_.end(search);
+  }
+  if (respond_if_due(scan, 0)) drop(found);
+}
+
 void RemoteScans::scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots) {
   const auto found = scans_.find(search);
   Scan& scan = found->second;
@@ -118,14 +181,33 @@ void RemoteScans::scanned(const std::string& search, Result<std::string> result,
     drop(found);
     return;
   }
-  if (check_definition(scan)) {
+  ensure(!result || scan.stage == Stage::kEnding, "a prepared scan has no result before it is asked to end");
+  if (scan.stamp && *scan.stamp != present_stamp()) {
+    give_up(search, scan);
+  } else if (check_definition(scan)) {
     scan.outcome = {.kind = result ? ScanResponse::Kind::kPiece : ScanResponse::Kind::kFailed,
                     .term = term_,
                     .serial = ++last_serial_,
                     .slots = slots};
     scan.result = result ? *std::move(result) : std::string(result.error().message);
   }
-  if (scan.respond && send_piece(scan, 0)) drop(found);
+  write_pauses_.end(search);
+  if (respond_if_due(scan, 0)) drop(found);
+}
+
+bool RemoteScans::respond_if_due(Scan& scan, std::uint64_t offset) const {
+  if (!scan.respond) return false;
+  if (scan.outcome) return send_piece(scan, offset);
+  ScanResponse response;
+  if (scan.stage == Stage::kReady) {
+    response = {.kind = ScanResponse::Kind::kReady, .slots = calls_.shard().slots.served()};
+  } else if (scan.stage == Stage::kPaused) {
+    response = {.kind = ScanResponse::Kind::kPaused, .data = *scan.stamp};
+  } else if (calls_.now_us() < scan.asked_us + kScanResponseWait_us) {
+    return false;
+  }
+  std::exchange(scan.respond, nullptr)(store::encode(response));
+  return false;
 }
 
 bool RemoteScans::send_piece(Scan& scan, std::uint64_t offset) {
@@ -139,6 +221,7 @@ bool RemoteScans::send_piece(Scan& scan, std::uint64_t offset) {
 RemoteScans::Scans::iterator RemoteScans::drop(Scans::iterator scan) {
   if (scan->second.running) local_.cancel(*scan->second.running);
   if (scan->second.respond) scan->second.respond(scan_status(ScanResponse::Kind::kLost));
+  write_pauses_.end(scan->first);
   return scans_.erase(scan);
 }
 
@@ -149,14 +232,9 @@ void RemoteScans::turn() {
   std::erase_if(pauses_, [now_us](const auto& pause) { return now_us >= pause.second; });
   for (auto next = scans_.begin(); next != scans_.end();) {
     Scan& scan = next->second;
-    if (!scan.running && !scan.outcome) start_if_unlocked(next->first, scan);
-    bool ended = now_us >= scan.asked_us + kScanAbandoned_us && !scan.respond;
-    if (scan.respond && scan.outcome) {
-      ended = send_piece(scan, 0);
-    } else if (scan.respond && now_us >= scan.asked_us + kScanResponseWait_us) {
-      std::exchange(scan.respond, nullptr)(scan_status(ScanResponse::Kind::kRunning));
-    }
-    next = ended ? drop(next) : std::next(next);
+    advance(next->first, scan);
+    const bool is_abandoned = !scan.respond && now_us >= std::max(scan.asked_us, scan.renewed_us) + kScanAbandoned_us;
+    next = is_abandoned || respond_if_due(scan, 0) ? drop(next) : std::next(next);
   }
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/replica/group/search_scans.h"
+#include "server/replica/shards/commit/write_pauses.h"
 #include "server/replica/shards/link/shard_calls.h"
 #include "server/replica/shards/services/scan_messages.h"
 #include "server/search/syntax.h"
@@ -31,8 +32,8 @@ void keep_older_plan(const ShardNetwork& network, std::vector<Word>& command) {
 // fetched all of its pieces.
 class RemoteScans {
  public:
-  // Both references must outlive this object.
-  RemoteScans(ShardCalls& calls, SearchScans& scans);
+  // All arguments must outlive this object.
+  RemoteScans(ShardCalls& calls, SearchScans& scans, WritePauses& write_pauses);
 
   // Call it in each event loop iteration, after committed entries were applied.
   void turn();
@@ -40,7 +41,10 @@ class RemoteScans {
   [[nodiscard]] bool pauses_moves() const { return !pauses_.empty(); }
 
  private:
+  // A prepared scan passes through all stages in this order. Any other scan is only in the last one.
+  enum class Stage : std::uint8_t { kPreparing, kReady, kAwaitsPause, kAwaitsLocks, kPaused, kEnding };
   struct Scan {
+    Stage stage = Stage::kEnding;
     std::uint64_t number = 0;  // ScanRequest::scan
     std::uint64_t definition = 0;
     std::vector<std::string> command = {};
@@ -48,6 +52,8 @@ class RemoteScans {
     std::uint64_t arrival_index = 0;  // the scan waits for the locks that were taken up to this log index
     std::uint64_t arrival_us = 0;
     std::uint64_t asked_us = 0;  // when the last request arrived
+    std::uint64_t renewed_us = 0;
+    std::optional<std::string> stamp = {};  // that the shard must still have when the result becomes final
     std::optional<SearchScans::Id> running = {};
     std::optional<ScanResponse> outcome = {};  // set when the scan has ended; its `data` is in `result`
     std::string result = {};
@@ -58,15 +64,22 @@ class RemoteScans {
   void follow_term();
   void serve(std::string_view bytes, ShardNetwork::Respond respond);
   void fetch(ScanRequest request, ShardNetwork::Respond respond);
+  [[nodiscard]] std::string present_stamp() const;
+  void advance(const std::string& search, Scan& scan);
   void start_if_unlocked(const std::string& search, Scan& scan);
+  void advance_pause(const std::string& search, Scan& scan);
+  void reached(const std::string& search, SearchScans::Milestone milestone);
+  void give_up(const std::string& search, Scan& scan);
   void scanned(const std::string& search, Result<std::string> result, const store::SlotSet& slots);
   [[nodiscard]] bool check_definition(Scan& scan) const;
-  // Returns true if the response was the last one.
+  // Responds to the waiting request if the scan has news for it. Both functions return true after the last response.
+  [[nodiscard]] bool respond_if_due(Scan& scan, std::uint64_t offset) const;
   [[nodiscard]] static bool send_piece(Scan& scan, std::uint64_t offset);
   Scans::iterator drop(Scans::iterator scan);
 
   ShardCalls& calls_;
   SearchScans& local_;
+  WritePauses& write_pauses_;
   std::uint64_t term_ = 0;  // in which this node leads, or 0
   std::uint64_t last_serial_ = 0;
   Scans scans_;

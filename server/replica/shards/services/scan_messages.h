@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/replica/shards/link/shard_calls.h"
+#include "server/replica/state/shards/shard_steps.h"
 #include "server/store/slot_set.h"
 
 namespace redraft::replica {
@@ -17,8 +18,12 @@ struct ScanRequest {
   static constexpr RequestId kId{ShardChannel::kSearch};
   enum class Kind : std::uint8_t {
     kFetch,  // starts the scan unless it is running, and asks for its result from `offset` on
-    kRenew,  // only extends the pause of slot moves
-    kEnd,    // drops the scan and ends the pause
+    kRenew,  // keeps the scan, and extends the pause of slot moves if there is one
+    kEnd,    // drops the scan and ends its pauses
+    // The other kinds need kPausesForReads.
+    kFetchIfUnchanged,  // as kFetch, unless the shard's state differs from `stamp`; it lets a prepared scan end
+    kPrepare,           // starts a scan that stays open; the response is kReady
+    kPause,             // holds back new locks until the prepared scan has ended; the response is kPaused
   };
 
   Kind kind = Kind::kFetch;
@@ -32,10 +37,11 @@ struct ScanRequest {
   std::uint64_t definition = 0;  // the digest of the definition with which the coordinator has parsed the command
   std::vector<std::string> arguments = {};
   std::string statistics = {};  // see commands::prepare_search; only for shards with kShardSearchPlans
+  std::string stamp = {};       // from an earlier search; a prepared scan uses that of its own pause
 
   void fields(auto& codec) {
-    codec(store::at_most(kind, Kind::kEnd), search, scan, pauses_moves, offset, term, serial, definition, arguments,
-          store::if_set(statistics));
+    codec(store::at_most(kind, Kind::kPause), search, scan, pauses_moves, offset, term, serial, definition, arguments,
+          BothIfSet<std::string, std::string>{statistics, stamp});
   }
 };
 
@@ -47,6 +53,9 @@ struct ScanResponse {
     kNoSlots,          // the shard serves no slots and lacks the definition, so it has no result
     kOtherDefinition,  // the shard lacks the definition
     kFailed,           // `data` is the error for the client
+    kChanged,          // the state differs from the stamp, or the locks have outlasted the pause
+    kReady,            // the prepared scan has caught up; `slots` are those that the shard serves now
+    kPaused,           // the shard holds no lock, and `data` is the stamp of that state
   };
 
   Kind kind = Kind::kRunning;
@@ -57,7 +66,7 @@ struct ScanResponse {
   store::SlotSet slots = {};  // that the shard served during the last slice of the scan
   std::string_view data = {};
 
-  void fields(auto& codec) { codec(store::at_most(kind, Kind::kFailed), term, serial, size, slots, data); }
+  void fields(auto& codec) { codec(store::at_most(kind, Kind::kPaused), term, serial, size, slots, data); }
 };
 
 }  // namespace redraft::replica
