@@ -272,6 +272,14 @@ Result<std::int64_t> AclUsers::change(std::span<const std::string_view> change, 
   return deleted;
 }
 
+void AclUsers::renew_ids(store::Store& store) {
+  by_id_.clear();
+  for (const auto& [name, user] : users_) {
+    if (name != "default") store.remove_user(name);
+    keep(name, store);
+  }
+}
+
 void AclUsers::replace_all(ByName loaded, store::Store& store) {
   for (const auto& [name, user] : users_) {
     if (!loaded.contains(name)) store.remove_user(name);

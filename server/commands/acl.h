@@ -124,6 +124,8 @@ class AclUsers {
   // has changed. Returns how many users were deleted, for DELUSER.
   [[nodiscard]] Result<std::int64_t> change(std::span<const std::string_view> change, store::Store& store,
                                             std::uint8_t level = kNewestLevel);
+  // Gives each user except "default" a new id, as if it had been deleted and created again.
+  void renew_ids(store::Store& store);
   // Whether `change` would be accepted now; for telling a client before an entry is proposed.
   [[nodiscard]] Status check(std::span<const std::string_view> change, bool channels_by_default,
                              std::uint8_t level = kNewestLevel) const;

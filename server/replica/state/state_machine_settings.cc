@@ -112,6 +112,7 @@ void StateMachine::change_users(commands::Context& context) {
     for (const std::string_view name : change.subspan(1)) replies_.user_changed(name);
     context.reply.integer(*changed);
   } else {
+    if (change[0] == "load" && store_->shards().several && has(Feature::kLoadRenewsUsers)) users_.renew_ids(*store_);
     change[0] == "load" ? replies_.users_replaced(replaced) : replies_.user_changed(change[1]);
     context.reply.ok();
   }

@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import tempfile
 import unittest
 
 from cluster import wait_for
@@ -187,6 +188,20 @@ class Small(unittest.TestCase):
             self.assertRegex(call(second, "BITOP", "NOT", "a", "b"), "^-CROSSSLOT ")
             ask(first, "CONFIG", "SET", "cross-shard-max-bytes", "1mb")
             self.assertEqual(call(second, "BITOP", "NOT", "a", "b"), 2000)
+
+    def test_acl_load_closes_the_clients_of_named_users_on_every_shard(self):
+        with tempfile.NamedTemporaryFile("w") as users:
+            print("user app on >secret +@all ~*", file=users, flush=True)
+            with Sharded(2, options=("--aclfile", users.name)) as cluster:
+                for loader in cluster.nodes:
+                    named, default = ([self.enterContext(node.connect()) for node in cluster.nodes] for _ in range(2))
+                    for connection in named:
+                        connection.ask("AUTH", "app", "secret")
+                    self.assertEqual(named[cluster.nodes.index(loader)].ask("ACL", "LOAD"), b"OK")
+                    for connection in named:
+                        self.assertRaises((Closed, ConnectionError), connection.ask, "PING")
+                    for connection in default:
+                        connection.ask("PING")
 
     def test_a_restarted_node_without_a_leader_knows_the_users_of_its_log(self):
         with Sharded(1) as cluster:
