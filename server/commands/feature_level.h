@@ -156,6 +156,7 @@ enum class Feature : std::uint8_t {
   kSmallCursors = 7,       // The SCAN commands honour COUNT, and their cursors are below 2^31 (store/scan_cursor.h).
   kWholeRefusals = 7,      // A command that only redraft refuses undoes its script or transaction (refusal.h).
 
+  kCopiesKeepTtl = 7,    // RENAME and COPY between shards whose clocks differ keep the TTL, not the absolute time.
   kLoadRenewsUsers = 7,  // With shards, ACL LOAD gives the users new ids, so that all shards close their clients.
   kPausesForReads = 7,   // Searches can pause a shard's locks, and DBSIZE and KEYS its writes (write_pauses.h).
 };

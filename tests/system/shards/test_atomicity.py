@@ -114,6 +114,14 @@ class Expiry(ThreeShards):
                 model[other] = list(model[key])
             self.assertEqual({key: self.expiry_times(key) for key in keys}, model, (step, choice))
 
+    def test_a_copy_does_not_shorten_a_short_ttl(self):
+        """The clock of `c` is 250 ms ahead of that of `b`, and PEXPIRETIME uses the clock of the key's shard."""
+        for copy in ("RENAME", self.b, self.c), ("COPY", self.b, self.c, "REPLACE"):
+            self.proxy.ask("SET", self.b, 1, "PX", 90_000)
+            before = self.proxy.ask("PEXPIRETIME", self.b)
+            self.proxy.ask(*copy)
+            self.assertGreaterEqual(self.proxy.ask("PEXPIRETIME", self.c) - before, 0 if SANITIZED else 150)
+
     def test_msetex_gives_all_keys_the_same_time(self):
         self.script((self.b, self.a, self.c), "MSETEX", 3, self.a, 1, self.b, 1, self.c, 1, "PXAT", FUTURE_MS)
         self.assertEqual([self.proxy.ask("PEXPIRETIME", key) for key in (self.a, self.b, self.c)], [FUTURE_MS] * 3)

@@ -146,8 +146,21 @@ void BorrowedKeys::leave_command(commands::Context& context) {
   if (from == to) return;
   // The first choice keeps the absolute time, so that no number of copies changes it. The second keeps the TTL.
   const std::int64_t skew_ms = from.wall_offset_ms - to.wall_offset_ms;
-  const bool clocks_agree = std::abs(skew_ms) + from.uncertainty_ms + to.uncertainty_ms <= kSkewMax_ms;
+  const std::int64_t uncertainty_ms = from.uncertainty_ms + to.uncertainty_ms;
+  bool clocks_agree = std::abs(skew_ms) + uncertainty_ms <= kSkewMax_ms;
+  if (clocks_agree && context.has(Feature::kCopiesKeepTtl)) {
+    // A difference within the uncertainty may be an error of the measurement.
+    clocks_agree = std::abs(skew_ms) <= uncertainty_ms || is_negligible(skew_ms, copy->first, copy->second);
+  }
   delay_expiry(copy->first, copy->second, clocks_agree ? skew_ms : to.uncertainty_ms, true);
+}
+
+// Returns true if ordinary clocks drift by more than `skew_ms` before the key or one of its fields expires.
+bool BorrowedKeys::is_negligible(std::int64_t skew_ms, std::uint32_t db, std::string_view name) const {
+  constexpr std::uint64_t kTtlPerDrift = 10'000;
+  const store::Key* const key = commands::peek_key(store_, db, name);
+  const std::uint64_t expiry_ms = key == nullptr ? 0 : store::Store::next_change_ms(*key, store_.clock_ms());
+  return expiry_ms >= store_.clock_ms() + static_cast<std::uint64_t>(std::abs(skew_ms)) * kTtlPerDrift;
 }
 
 // Adds `by_ms`, which may be negative, to the expiry times of a key.

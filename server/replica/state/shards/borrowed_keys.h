@@ -34,7 +34,7 @@ class BorrowedKeys final : public UndoLog, private store::MutationObserver {
 
     friend bool operator==(const Clock&, const Clock&) = default;
   };
-  // RENAME and COPY keep the absolute expiry times if the wall clocks of two shards differ by no more than this.
+  // RENAME and COPY keep the TTL instead of the absolute time if two shards' wall clocks may differ by more than this.
   static constexpr std::int64_t kSkewMax_ms = 750;
 
   BorrowedKeys(store::Store& store, commands::Surroundings& node, store::Breather& breather);
@@ -81,6 +81,7 @@ class BorrowedKeys final : public UndoLog, private store::MutationObserver {
 
   [[nodiscard]] bool is_borrowed(std::string_view key) const { return store_.shards().borrowed_keys.contains(key); }
   [[nodiscard]] Clock clock_of(std::string_view key) const;
+  [[nodiscard]] bool is_negligible(std::int64_t skew_ms, std::uint32_t db, std::string_view name) const;
   void delay_expiry(std::uint32_t db, std::string_view name, std::int64_t by_ms, bool with_fields);
   void key_mutated(std::uint32_t db, std::string_view name, bool touched) override;
   void database_mutated() override {}  // commands on the whole keyspace are refused while keys are borrowed
