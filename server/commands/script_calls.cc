@@ -17,6 +17,7 @@
 #include "server/commands/renamed_commands.h"
 #include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
+#include "server/search/registry.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
 
@@ -198,6 +199,10 @@ Called ScriptCalls::check(const Command& command, std::span<const std::string_vi
     if (context_.sees_all_shards && needs_other_shards(shards, command, arguments)) {
       context_.surroundings.script_out_of_reach(kAllKeysInScriptError);
       return refuse_as_unsupported(kAllKeysInScriptError);
+    }
+    if (shards.several && context_.has(Feature::kWholeRefusals) && drops_indexes(command, arguments, db_) &&
+        !search::index_names(context_.store).empty()) {
+      return refuse_as_unsupported(kIndexFlushInScriptError);
     }
   }
   // PUBLISH too: it reaches the subscribers of every node as a part of the entry. PFCOUNT may change what it counted,

@@ -9,6 +9,12 @@
 
 namespace redraft::commands {
 
+bool drops_indexes(const Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {
+  if (command.id != CommandId::kFlushall && (command.id != CommandId::kFlushdb || db != 0)) return false;
+  if (arguments.size() != 2) return arguments.size() == 1;
+  return equals_ignoring_case(arguments[1], "sync") || equals_ignoring_case(arguments[1], "async");
+}
+
 bool uses_whole_slots(const Command& command, std::span<const std::string_view> arguments) {
   if (command.find_keys == nullptr) return false;
   if (is_script_call(command)) return true;

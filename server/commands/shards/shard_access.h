@@ -22,6 +22,11 @@ namespace redraft::commands {
 inline constexpr std::string_view kNestedIndexChangeError =
     "ERR Search indexes cannot be changed inside a transaction or a script in a cluster with several shards";
 
+// Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
+[[nodiscard]] bool drops_indexes(const Command& command, std::span<const std::string_view> arguments, std::uint32_t db);
+inline constexpr std::string_view kIndexFlushInScriptError =
+    "-CROSSSLOT A flush drops the search indexes of all shards, which a script cannot do. Send that command by itself";
+
 // A removed shard counts no other shards, but must not answer as if it were the whole cluster.
 [[nodiscard]] inline bool is_removed_shard(const store::ShardState& shards) {
   return shards.phase == store::ShardState::Phase::kLeaving && !shards.several;

@@ -73,9 +73,12 @@ class Definitions(IndexedTest, WithTools):
         self.run_all(proxy, [("SELECT", 1), ("FLUSHDB",), ("SELECT", 0)])
         self.check_whole(node)
 
-        # A script flushes one shard on its own, so the indexes stay.
-        self.model.items = {key: item for key, item in self.model.items.items() if cluster.position_of(key) != 2}
-        ask(cluster.nodes[2], "EVAL", "return redis.call('FLUSHALL')", 0)
+        # A script cannot reach the indexes of other shards, so it is undone.
+        key = cluster.new_key(1)
+        for flush in "redis.call('FLUSHALL')", "redis.pcall('FLUSHDB', 'ASYNC')":
+            self.assertRegex(call(node, "EVAL", f"redis.call('SET', KEYS[1], 1) {flush}", 1, key), "^-CROSSSLOT")
+            self.assertEqual(ask(node, "EXISTS", key), 0)
+        ask(node, "EVAL", "redis.call('SELECT', 1) redis.call('FLUSHDB')", 0)
         self.check_whole(node)
 
         kept = ask(cluster.nodes[0], "DBSIZE")
@@ -85,6 +88,19 @@ class Definitions(IndexedTest, WithTools):
         for flush in ([("FLUSHALL",)], transaction(("SET", "key", 1), ("FLUSHDB", "ASYNC"))):
             self.run_all(proxy, [*CREATE.values(), *flush])
             self.assert_indexes()
+
+    def test_a_transaction_at_the_main_port_drops_the_indexes_with_its_flush(self):
+        cluster = self.start(2)
+        direct, key = self.enterContext(cluster.nodes[1].connect()), cluster.new_key(1)
+        self.run_all(direct, transaction(("SELECT", 1), ("FLUSHDB",), ("SELECT", 0)))
+        refused = pipeline(direct, transaction(("FLUSHALL",), ("EVAL", "return 1", 0)))[-1]
+        self.assertRegex(refused.raw, b"^-CROSSSLOT")
+        self.check_whole(cluster.nodes[0])
+
+        kept = ask(cluster.nodes[0], "DBSIZE")
+        self.assertEqual(self.run_all(direct, transaction(("FLUSHDB",), ("SET", key, 1), ("DBSIZE",)))[-1][-1], 1)
+        self.assertEqual([ask(leader, "DBSIZE") for leader in cluster.nodes], [kept, 1])
+        self.assert_indexes()
 
     def test_transactions_and_scripts_get_errors_instead_of_one_shards_answer(self):
         cluster = self.start(2)

@@ -267,6 +267,14 @@ class Scripts(ThreeShards):
         self.assertEqual(waiting.read().plain(), [added, b"kept"])
         self.assertEqual(take_messages(), [added, added])
 
+    def test_the_main_port_undoes_such_a_script_too(self):
+        script = ("EVAL", "redis.call('INCR', KEYS[1]) redis.call('INCR', ARGV[1])", 1, self.a, self.b)
+        for commands in ([script], transaction(("INCR", self.a), script, ("INCR", self.a)),
+                         transaction(("CLIENT", "SETNAME", "undone"), ("INCR", self.a), script)):
+            self.assertRegex(pipeline(self.ports[0], commands)[-1].raw, b"^-(ERR|EXECABORT) .*was not declared")
+            self.assertEqual(self.counters(self.a, self.b), [None] * 4)
+        self.assertIsNone(self.ports[0].ask("CLIENT", "GETNAME"))
+
     def test_a_transaction_is_also_undone_after_a_message_or_with_large_values(self):
         large = self.a + b"large"
         self.addCleanup(self.proxy.ask, "DEL", large)

@@ -73,18 +73,26 @@ bool scan_leaves_shard(std::span<const std::string_view> arguments, const store:
   return false;
 }
 
-bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments, std::uint32_t db) {
-  if (command.id != commands::CommandId::kFlushall && (command.id != commands::CommandId::kFlushdb || db != 0))
-    return false;
-  return arguments.size() == 1 || (arguments.size() == 2 && (commands::equals_ignoring_case(arguments[1], "sync") ||
-                                                             commands::equals_ignoring_case(arguments[1], "async")));
+bool flushes_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
+                     std::string_view queued, std::uint32_t db, const store::Store& store) {
+  if (command.id != commands::CommandId::kExec) {
+    return commands::drops_indexes(command, arguments, db) && !search::index_names(store).empty();
+  }
+  if (search::index_names(store).empty()) return false;
+  CommandReader reader(queued);
+  std::vector<std::string_view> words;
+  for (CommandHeader header; reader.next(header, words);) {
+    const commands::Command* const inner = commands::find_command(header.id);
+    if (inner != nullptr && commands::drops_indexes(*inner, words, header.db)) return true;
+  }
+  return false;
 }
 
 bool needs_every_shard(const commands::Command& command, std::span<const std::string_view> arguments,
                        std::string_view queued, std::uint32_t db, const store::Store& store) {
   if (command.id != commands::CommandId::kExec) {
     return command.reach == commands::Reach::kScripts || command.reach == commands::Reach::kFunctions ||
-           (drops_indexes(command, arguments, db) && !search::index_names(store).empty());
+           flushes_indexes(command, arguments, {}, db, store);
   }
   CommandReader reader(queued);
   std::vector<std::string_view> words;

@@ -31,9 +31,9 @@ enum class ShardScope : std::uint8_t {
 // Returns true if a SCAN is going to reach a slot of another shard before it has visited COUNT keys.
 [[nodiscard]] bool scan_leaves_shard(std::span<const std::string_view> arguments, const store::Store& store,
                                      std::uint32_t db);
-// Returns true for a well-formed FLUSHALL, or FLUSHDB of database 0, which also drops all search indexes.
-[[nodiscard]] bool drops_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
-                                 std::uint32_t db);
+// Returns true if the request has a flush that would drop a search index. `queued` has the commands of a transaction.
+[[nodiscard]] bool flushes_indexes(const commands::Command& command, std::span<const std::string_view> arguments,
+                                   std::string_view queued, std::uint32_t db, const store::Store& store);
 // Returns true if the request uses the scripts, functions or search indexes of all shards. Others need only the shards
 // that have slots. `queued` has the commands of a transaction.
 [[nodiscard]] bool needs_every_shard(const commands::Command& command, std::span<const std::string_view> arguments,

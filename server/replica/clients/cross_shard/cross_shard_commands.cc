@@ -14,7 +14,6 @@
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/shards/map_records.h"
-#include "server/search/registry.h"
 
 namespace redraft::replica {
 
@@ -83,8 +82,7 @@ bool CrossShardCommands::means_all_shards(const Session& session, const Command&
            scan_leaves_shard(arguments, *state_.store(), session.db);
   }
   if (session.proxy.active) return reach_of_request(session, command, arguments) != ShardScope::kOneShard;
-  return commands::uses_all_keys(command) && drops_indexes(command, arguments, session.db) &&
-         !search::index_names(*state_.store()).empty();
+  return flushes_indexes(command, arguments, session.transaction.commands, session.db, *state_.store());
 }
 
 bool CrossShardCommands::in_progress(const Session& session) const {
@@ -187,7 +185,8 @@ MemberFilter::Verdict CrossShardCommands::check_values(const Session& session, R
 
 bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
   const Command& command = *request.command;
-  if (const std::string_view why = CrossShardPlan::restriction(session, command, keys); !why.empty()) {
+  const bool for_all_shards = means_all_shards(session, command, arguments);
+  if (const std::string_view why = CrossShardPlan::restriction(session, command, keys, for_all_shards); !why.empty()) {
     return fail(session, request, why);
   }
   if (!protocol_.serving()) return retry(session, request, kStaleMapPause_us, kShardDownError);
@@ -208,7 +207,7 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
   std::vector<ShardId> all;
   if (asks_about_known_scripts(command, arguments, state_)) {
     all = reachable_shards(protocol_.network(), state_.store()->shards().self);
-  } else if (means_all_shards(session, command, arguments)) {
+  } else if (for_all_shards) {
     all = needs_every_shard(command, arguments, session.transaction.commands, session.db, *state_.store())
               ? protocol_.network().shards()
               : shards_for_all_keys(protocol_.network(), state_.store()->shards());

@@ -111,9 +111,10 @@ std::uint64_t cross_shard_max_bytes(const store::Store& store) {
   return store.setting_number("cross-shard-max-bytes", std::uint64_t{8} << 20);
 }
 
-std::string_view CrossShardPlan::restriction(const Session& session, const Command& command, const RequestKeys& keys) {
+std::string_view CrossShardPlan::restriction(const Session& session, const Command& command, const RequestKeys& keys,
+                                             bool for_all_shards) {
   if (keys.changes_indexes()) return commands::kNestedIndexChangeError;
-  if (keys.uses_all_keys() && !session.proxy.active && command.id == CommandId::kExec) {
+  if (keys.uses_all_keys() && !session.proxy.active && !for_all_shards && command.id == CommandId::kExec) {
     return "CROSSSLOT A transaction with keys on several shards cannot also have a command for all keys";
   }
   const bool migrates = command.id == CommandId::kMigrate ||

@@ -48,7 +48,7 @@ struct CrossShardPlan {
 
   // Returns the -CROSSSLOT error if the request cannot run on several shards, and otherwise an empty string.
   [[nodiscard]] static std::string_view restriction(const Session& session, const commands::Command& command,
-                                                    const RequestKeys& keys);
+                                                    const RequestKeys& keys, bool for_all_shards);
   // `own_watched` describes the keys that the session has watched on this shard. With `may_read`, a command that only
   // reads takes no locks. A key whose slot has no known owner is assigned to kNoShard. `all` lists the shards if the
   // request means all of them, and is empty otherwise.

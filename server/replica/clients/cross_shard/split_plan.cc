@@ -6,6 +6,7 @@
 #include "resp/number.h"
 #include "server/commands/scripts.h"
 #include "server/commands/shards/key_uses.h"
+#include "server/commands/shards/shard_access.h"
 #include "server/replica/clients/cross_shard/all_shards.h"
 #include "server/replica/state/entry_payload.h"
 
@@ -88,7 +89,7 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
   replies_.sources.push_back({command.id});
   if (!layout.all.empty() && reach_of(command, arguments) != ShardScope::kOneShard) {
     for (const store::ShardId shard : layout.all) append(shard, command.id, arguments);
-    flushes_indexes_ = flushes_indexes_ || drops_indexes(command, arguments, db_);
+    flushes_indexes_ = flushes_indexes_ || commands::drops_indexes(command, arguments, db_);
     return true;
   }
   const std::vector<std::uint32_t> positions = key_positions_of(command, arguments);
