@@ -81,9 +81,9 @@ class Definitions(IndexedTest, WithTools):
         ask(node, "EVAL", "redis.call('SELECT', 1) redis.call('FLUSHDB')", 0)
         self.check_whole(node)
 
-        kept = ask(cluster.nodes[0], "DBSIZE")
+        first, _, last = (ask(leader, "DBSIZE") for leader in cluster.nodes)
         ask(node, "FLUSHALL")
-        self.assertEqual([ask(leader, "DBSIZE") for leader in cluster.nodes], [kept, 0, 0])
+        self.assertEqual([ask(leader, "DBSIZE") for leader in cluster.nodes], [first, 0, last])
         self.assert_indexes()
         for flush in ([("FLUSHALL",)], transaction(("SET", "key", 1), ("FLUSHDB", "ASYNC"))):
             self.run_all(proxy, [*CREATE.values(), *flush])

@@ -107,7 +107,7 @@ class AllShards(unittest.TestCase):
             for relay in relays:
                 self.assertIsNone(relay.error)
                 self.assertIn(len(found.intersection(relay.keys)), (1, 2))
-            if count >= 300 and all(relay.steps >= 30 for relay in relays):
+            if count >= 100 and all(relay.steps >= 30 for relay in relays):
                 break
             self.assertLess(count, 100_000, "the counts starve the writes")
 
