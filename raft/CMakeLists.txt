@@ -10,6 +10,6 @@ target_include_directories(raft_messages SYSTEM PUBLIC ${generated})
 target_link_libraries(raft_messages PUBLIC protobuf::libprotobuf-lite)
 
 add_library(raft
-  configuration.cc election.cc follower.cc handshake.cc invariants.cc log.cc members.cc membership.cc output.cc progress.cc
-  drain.cc raft.cc reads.cc replication.cc snapshots.cc stored.cc thrift.cc wire.cc)
+  configuration.cc copies.cc election.cc follower.cc handshake.cc invariants.cc log.cc members.cc membership.cc
+  output.cc progress.cc drain.cc raft.cc reads.cc replication.cc snapshots.cc stored.cc thrift.cc wire.cc)
 target_link_libraries(raft PUBLIC basics raft_messages PRIVATE warnings fmt::fmt)

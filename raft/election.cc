@@ -44,14 +44,15 @@ bool Raft::is_refused(NodeId node) const {
   return std::find(refused_.begin(), refused_.end(), node) != refused_.end();
 }
 
-// A learner or a stranger never campaigns; neither does who may have forgotten a promise, whose state is about to be
-// swapped for a snapshot (pitfall A8), or whose own disk does not answer (it could not vote for itself).
+// A learner or a stranger never campaigns; neither does who has lost entries, whose state is about to be swapped for a
+// snapshot (pitfall A8), or whose own disk does not answer (it could not vote for itself).
 bool Raft::may_campaign() const {
   // Who was to send the snapshot may be gone while a later leader brought the entries themselves: then nobody may be
   // able to lead but this node, which must not wait until the transfer is given up.
   const bool needs_snapshot =
       receiving_.has_value() && receiving_->index > commit_index_ && !log_.matches(receiving_->index, receiving_->term);
-  return may_vote_ && is_self_voter() && !needs_snapshot && !is_disk_stalled(config_.election_timeout_ticks);
+  return (may_vote_ || is_copy_) && is_self_voter() && !needs_snapshot &&
+         !is_disk_stalled(config_.election_timeout_ticks);
 }
 
 void Raft::campaign(bool pre_vote, bool leader_transfer, bool early) {
@@ -65,12 +66,12 @@ void Raft::campaign(bool pre_vote, bool leader_transfer, bool early) {
   transfer_ = leader_transfer;
   if (pre_vote) {
     role_ = Role::kPreCandidate;
-    votes_.push_back({config_.id, true});
+    votes_.push_back({config_.id, true, is_copy_});
   } else {
     role_ = Role::kCandidate;
     // Also the only voter starts a term of its own (pitfall A3). The vote for ourselves counts like any other: once it
     // is durable.
-    set_hard_state({Term{hard_state_.term.value + 1}, config_.id});
+    set_hard_state({next_term(), config_.id});
     self_vote_ticket_ = Ticket{last_ticket_.value + 1};
   }
   send_vote_requests();
@@ -100,22 +101,23 @@ void Raft::send_vote_requests() {
 }
 
 void Raft::count_votes() {
-  const auto said = [this](NodeId id, bool granted) {
-    return std::any_of(votes_.begin(), votes_.end(),
-                       [id, granted](const Vote& vote) { return vote.from == id && vote.granted == granted; });
+  const auto may_grant = [this](NodeId id) {
+    return std::ranges::none_of(votes_, [id](const Vote& vote) { return vote.from == id && !vote.granted; });
   };
-  if (is_quorum(configuration(), [&said](NodeId id) { return said(id, true); })) {
+  if (has_won()) {
     if (role_ == Role::kPreCandidate) {
       campaign(false, false, early_);
     } else {
       become_leader();
     }
-  } else if (!is_quorum(configuration(), [&said](NodeId id) { return !said(id, false); })) {
+  } else if (!is_quorum(configuration(), may_grant)) {
     become_follower(hard_state_.term, NodeId{});  // lost for this time
   }
 }
 
 void Raft::become_leader() {
+  out_->elected_by_copies = !is_quorum(configuration(), [this](NodeId id) { return has_granted(id, false); });
+  if (is_copy_) accept_own_log();
   role_ = Role::kLeader;
   leader_ = config_.id;
   votes_.clear();
@@ -169,7 +171,8 @@ void Raft::stand_back_for(NodeId rival, const RequestVote& request) {
 
 void Raft::receive(const Envelope& envelope, RequestVote& request) {
   // A voter that may have forgotten a promise is silent: a refusal would be as good as a vote for somebody else.
-  if (!may_vote_) return;
+  // A copy answers, and says that it is one.
+  if (!may_vote_ && !is_copy_) return;
   // Thesis 4.2.3: who hears a leader does not help to depose it and does not take over the term. Exceptions: the leader
   // asked for this election (pitfall A7), or our own link to the leader was refused as the candidate's was. A candidate
   // we do not listen to gets no answer; were it a lost voter of ours, the leader's next append brings it back.
@@ -184,7 +187,7 @@ void Raft::receive(const Envelope& envelope, RequestVote& request) {
     // Thesis 9.6. A grant promises nothing and names the term asked for; a refusal names ours, so that a candidate that
     // is behind catches up instead of asking forever (pitfall A6).
     const bool granted = request.term > hard_state_.term && up_to_date && !outranks(envelope.from, request);
-    RequestVoteReply reply{granted ? request.term : hard_state_.term, true, granted};
+    RequestVoteReply reply{granted ? request.term : hard_state_.term, true, granted, granted && is_copy_};
     if (granted) {
       send(envelope.from, reply);
       stand_back_for(envelope.from, request);
@@ -198,7 +201,7 @@ void Raft::receive(const Envelope& envelope, RequestVote& request) {
   // knows the term's leader has no use for another vote.
   const bool free = hard_state_.voted_for == envelope.from || (hard_state_.voted_for.value == 0 && leader_.value == 0);
   const bool granted = request.term == hard_state_.term && free && up_to_date;
-  const RequestVoteReply reply{hard_state_.term, false, granted};
+  const RequestVoteReply reply{hard_state_.term, false, granted, granted && is_copy_};
   if (granted) {
     if (role_ == Role::kPreCandidate) become_follower(hard_state_.term, NodeId{});
     set_hard_state({hard_state_.term, envelope.from});
@@ -217,13 +220,13 @@ void Raft::receive(const Envelope& envelope, RequestVoteReply& reply) {
   const Term expected = reply.pre_vote && reply.granted ? Term{hard_state_.term.value + 1} : hard_state_.term;
   if (reply.term != expected) return;
   if (std::any_of(votes_.begin(), votes_.end(), [&](const Vote& vote) { return vote.from == envelope.from; })) return;
-  votes_.push_back({envelope.from, reply.granted});
+  votes_.push_back({envelope.from, reply.granted, reply.is_copy});
   count_votes();
 }
 
 void Raft::receive(const Envelope& envelope, TimeoutNow& /*request*/) {
   // Without pre-vote, which voters would refuse while the leader lives (pitfall A6: transfer with pre-vote).
-  if (!is_leader() && leader_ == envelope.from && !declines_transfer()) campaign(false, true, false);
+  if (!is_leader() && leader_ == envelope.from && !declines_transfer() && may_vote_) campaign(false, true, false);
 }
 
 }  // namespace redraft::raft

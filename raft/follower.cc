@@ -27,6 +27,7 @@ void Raft::reject_stale_leader(NodeId from) {
   reply.term = hard_state_.term;
   reply.rejected = true;
   reply.vouches = false;
+  reply.is_copy = is_copy_;
   send_when_term_is_durable(from, reply);
 }
 
@@ -48,6 +49,10 @@ void Raft::forget_acknowledged() {
 
 void Raft::receive(const Envelope& envelope, AppendEntries& request) {
   follow(envelope, request.term);
+  if (contradicts_committed(request)) {
+    out_->overruled = true;
+    return;
+  }
 
   // Everything up to our commit index is equal in both logs, whatever is still known of it (pitfall B5).
   const bool agrees =
@@ -60,6 +65,7 @@ void Raft::receive(const Envelope& envelope, AppendEntries& request) {
   reply.round = may_vote_ ? request.round : 0;
   reply.lease_sent_at_us = promise_lease(request);
   reply.vouches = may_vote_;
+  reply.is_copy = is_copy_;
   reply.has_room = !disk_full_;
 
   // The first word counts: whatever leader said it, its log up to there was committed without us.

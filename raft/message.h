@@ -49,6 +49,7 @@ struct AppendEntriesReply {
   LogIndex hint_index;      // if rejected: the largest index that can match, and its term (paper 5.3, end)
   Term hint_term;
   bool has_room = false;  // on the sender's disk, for new entries; not said by earlier versions
+  bool is_copy = false;   // the reason why the sender does not vouch is Restored::is_copy
 };
 
 // Sent on receipt, when the AppendEntriesReply has to wait for the disk: leadership is acknowledged (a durable term),
@@ -73,6 +74,7 @@ struct RequestVoteReply {
   Term term;  // pre-vote granted: the term asked for; otherwise the sender's (pitfall A6)
   bool pre_vote = false;
   bool granted = false;
+  bool is_copy = false;  // the grant is that of a copy (Restored::is_copy). Releases before 0.7.0 read a refusal.
 };
 
 // Announces the snapshot whose chunks follow outside.
@@ -87,6 +89,7 @@ struct InstallSnapshotReply {
   bool vouches = true;
   LogIndex snapshot_index;  // which snapshot this is about (pitfall E5)
   LogIndex match_index;     // known committed and durable here; >= snapshot_index unless rejected
+  bool is_copy = false;     // as in AppendEntriesReply
 };
 
 // Thesis 3.10: start an election at once.

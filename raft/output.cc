@@ -20,6 +20,7 @@ void Output::clear() {
   proposal.reset();
   leader_status.reset();
   became_leader = false;
+  elected_by_copies = false;
   truncated_from.reset();
   configuration_changed = false;
   log_reads.clear();

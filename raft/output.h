@@ -105,6 +105,7 @@ struct Output {
   std::optional<Proposal> proposal;
   std::optional<LeaderStatus> leader_status;  // only when it changed
   bool became_leader = false;                 // propose kTermStart before anything else
+  bool elected_by_copies = false;             // with it: there was no quorum without the votes of copies
   // Entries from here on that were in the log no longer are. They may still come back and commit (pitfall B10): only an
   // entry of another term in `committed` at the same index settles a proposal's fate.
   std::optional<LogIndex> truncated_from;

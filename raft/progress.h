@@ -50,9 +50,11 @@ struct Progress {
   std::uint64_t heartbeat_rank = 0;    // lower for members that answered the last heartbeat sooner
   std::uint64_t round_sent = 0;        // newest round sent to it
   std::uint64_t lease_sent_at_us = 0;  // newest lease it promised, by the time of our sending
+  std::uint64_t copy_round = 0;        // the first round since it said that it is a copy; 0: it is none (copies.cc)
   SnapshotMetadata pending_snapshot;   // kSnapshot: which one, even if there are newer ones by now
   Inflight inflight;                   // kReplicate
 
+  [[nodiscard]] bool is_copy() const { return copy_round != 0; }
   void become_probe(LogIndex next);
   void become_replicate();
   void become_snapshot(SnapshotMetadata snapshot);

@@ -60,6 +60,8 @@ void Raft::restore(Restored restored) {
     set_hard_state({log_.last_term(), NodeId{}});  // a term never goes back (pitfall A4)
   }
   may_vote_ = restored.may_vote;
+  is_copy_ = restored.is_copy;
+  ensure(!is_copy_ || !may_vote_, "a copy does not count toward quorum");
   reported_status_ = leader_status();
 }
 
@@ -472,7 +474,7 @@ void Raft::on(Persisted& persisted) {
   persisted_at_tick_ = now_ticks_;
   if (role_ == Role::kCandidate && self_vote_ticket_.value != 0 && self_vote_ticket_ <= persisted_ticket_) {
     self_vote_ticket_ = Ticket{};
-    votes_.push_back({config_.id, true});
+    votes_.push_back({config_.id, true, is_copy_});
     count_votes();
   }
   if (is_leader()) {
@@ -521,6 +523,7 @@ void Raft::on(Campaign& /*campaign*/) {
 void Raft::on(PeerUnreachable& peer) {
   Progress* progress = find_progress(peer.node);
   if (progress == nullptr) return;
+  if (progress->is_copy()) note_copy(*progress);  // it may come back as another copy
   // What was in flight may be lost; an announced snapshot is announced again, and its transfer may resume.
   if (progress->state != ProgressState::kProbe) progress->become_probe(progress->match_index + 1);
   progress->probe_sent = true;  // until the link is back or a heartbeat is due
@@ -563,6 +566,7 @@ void Raft::on(Bootstrap& bootstrap) {
 
 void Raft::on(VotingRestored& /*restored*/) {
   may_vote_ = true;
+  is_copy_ = false;
 }
 
 }  // namespace redraft::raft

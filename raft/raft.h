@@ -18,7 +18,7 @@ namespace redraft::raft {
 // One member of one Raft group, as a function of its inputs: no clock, disk, socket, thread or randomness but what is
 // handed in, so the same inputs give the same outputs. Rules by file: raft.cc (terms, time, dispatch), election.cc,
 // follower.cc (receiving the log), replication.cc (sending it, commitment), thrift.cc (to whom first), members.cc
-// (changes of the configuration), reads.cc, snapshots.cc.
+// (changes of the configuration), reads.cc, snapshots.cc, copies.cc (members whose disk is a copy).
 //
 // Deviations from thesis and what they rest on are told where they are made. Broken invariants end the process. Not
 // thread-safe; not copyable, so that nobody forks a voter.
@@ -180,7 +180,7 @@ class Raft {
   [[nodiscard]] Progress* find_progress(NodeId node);
   [[nodiscard]] Progress* heard_from(const Envelope& envelope);
   void note_round(Progress& progress, std::uint64_t round);
-  void note_vouching(Progress& progress, bool vouches);
+  void note_vouching(Progress& progress, bool vouches, bool is_copy);
   void note_forgotten(Progress& progress, const AppendEntriesReply& reply);
   void update_progress_members();
   void replicate(Progress& progress);
@@ -198,6 +198,15 @@ class Raft {
   void check_transfer();
   void receive(const Envelope& envelope, AppendEntriesReply& reply);
   void receive(const Envelope& envelope, RoundReply& reply);
+
+  // copies.cc
+  [[nodiscard]] Term next_term();
+  [[nodiscard]] bool has_granted(NodeId node, bool counts_copies) const;
+  [[nodiscard]] bool has_won() const;
+  void accept_own_log();
+  void note_copy(Progress& progress) const;
+  [[nodiscard]] bool is_trusted_copy(const Progress& copy) const;
+  [[nodiscard]] bool contradicts_committed(const AppendEntries& request) const;
 
   // thrift.cc
   void need_everybody();
@@ -270,6 +279,7 @@ class Raft {
   LogIndex emitted_index_;  // handed out in Output::committed
   LogIndex applied_index_;
   bool may_vote_ = true;
+  bool is_copy_ = false;  // Restored::is_copy, until the node is repaired
   LogIndex repair_index_;  // may_vote_ false: durable up to here, this node is whole again; 0: no leader has said yet
   std::uint32_t now_ticks_ = 0;
   std::uint64_t now_us_ = 0;            // of the last Tick: never later than now
@@ -289,6 +299,7 @@ class Raft {
   struct Vote {
     NodeId from;
     bool granted;
+    bool is_copy;
   };
   std::vector<Vote> votes_;
   Term stood_back_term_;  // the last term for which this node has granted a pre-vote and waited for the rival's disk

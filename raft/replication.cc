@@ -32,7 +32,7 @@ void Raft::note_round(Progress& progress, std::uint64_t round) {
   progress.acked_round = std::max(progress.acked_round, round);
 }
 
-void Raft::note_vouching(Progress& progress, bool vouches) {
+void Raft::note_vouching(Progress& progress, bool vouches, bool is_copy) {
   if (!vouches && progress.vouches) {
     // It may have lost what it acknowledged: nothing it said before counts any more.
     progress.match_index = LogIndex{};
@@ -42,6 +42,11 @@ void Raft::note_vouching(Progress& progress, bool vouches) {
     }
   }
   progress.vouches = vouches;
+  if (vouches) {
+    progress.copy_round = 0;
+  } else if (is_copy && !progress.is_copy()) {
+    note_copy(progress);
+  }
 }
 
 // It has lost what it said it had, maybe once more (an audit condemned it twice, or it stopped while it was fed): to go
@@ -105,7 +110,9 @@ void Raft::send_entries(Progress& progress, LogIndex prev, Term prev_term, std::
   }
   // A leader with a committed entry of its own term has everything that was ever committed (paper 5.4.3), and since it
   // heard that this member forgets, it commits without it.
-  if (!progress.vouches && has_committed_in_term()) append.repair_index = commit_index_;
+  if (!progress.vouches && has_committed_in_term() && (!progress.is_copy() || is_trusted_copy(progress))) {
+    append.repair_index = commit_index_;
+  }
   if (!planted::is(planted::Bug::kForgottenNotTold)) append.acknowledged_index = progress.match_index;
   append.entries = std::move(entries);
   progress.round_sent = round_;
@@ -253,7 +260,8 @@ void Raft::advance_commit() {
   const LogIndex reached{quorum_value(configuration(), [this](NodeId id) {
     if (id == config_.id) return durable_index_.value;  // our own disk is one vote (pitfall B9)
     const Progress* progress = find_progress(id);
-    return progress != nullptr && progress->vouches ? progress->match_index.value : std::uint64_t{0};
+    const bool counts = progress != nullptr && (progress->vouches || is_trusted_copy(*progress));
+    return counts ? progress->match_index.value : std::uint64_t{0};
   })};
   // Paper 5.4.2 and figure 8: by counting, only an entry of the own term; those before it come with it (pitfall B1).
   const bool own_term = log_.matches(reached, hard_state_.term) || planted::is(planted::Bug::kOldTermByCounting);
@@ -268,7 +276,7 @@ void Raft::check_quorum() {
   const bool heard = is_quorum(configuration(), [this](NodeId id) {
     if (id == config_.id) return true;
     const Progress* progress = find_progress(id);
-    return progress != nullptr && progress->heard_since_check;
+    return progress != nullptr && progress->heard_since_check && (!progress->is_copy() || is_trusted_copy(*progress));
   });
   for (Progress& progress : progress_) progress.heard_since_check = progress.recently_active = false;
   if (!heard) become_follower(hard_state_.term, NodeId{});
@@ -298,7 +306,7 @@ void Raft::receive(const Envelope& envelope, AppendEntriesReply& reply) {
   progress->has_room = reply.has_room;
   progress->lease_sent_at_us = std::max(progress->lease_sent_at_us, reply.lease_sent_at_us);
   if (reply.rejected && !reply.vouches) note_forgotten(*progress, reply);
-  note_vouching(*progress, reply.vouches);
+  note_vouching(*progress, reply.vouches, reply.is_copy);
 
   if (reply.rejected) {
     // Answers come out of order and more than once (pitfall B3): only the one to the newest probe, or the first to a
@@ -330,7 +338,7 @@ void Raft::receive(const Envelope& envelope, AppendEntriesReply& reply) {
       case ProgressState::kReplicate:
         break;
     }
-    if (advanced) advance_commit();
+    if (advanced || progress->is_copy()) advance_commit();  // a copy may have become trusted since its last reply
     replicate(*progress);
     check_transfer();
   }

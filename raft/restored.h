@@ -67,6 +67,9 @@ struct Restored {
   // False: this node may have forgotten what it promised, so it neither votes nor campaigns, and what it acknowledges
   // does not count, until VotingRestored.
   bool may_vote = true;
+  // The disk is a copy, which may be older than what this node has promised; `may_vote` is false. Until it is repaired,
+  // the node's votes and acknowledgements count only together with those of all other voters (copies.cc).
+  bool is_copy = false;
 };
 
 }  // namespace redraft::raft

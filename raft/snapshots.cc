@@ -36,7 +36,7 @@ void Raft::on(SnapshotFailed& failed) {
 void Raft::receive(const Envelope& envelope, InstallSnapshotReply& reply) {
   Progress* progress = heard_from(envelope);
   if (progress == nullptr) return;
-  note_vouching(*progress, reply.vouches);
+  note_vouching(*progress, reply.vouches, reply.is_copy);
   if (reply.rejected) {
     if (progress->state == ProgressState::kSnapshot && progress->pending_snapshot.index == reply.snapshot_index) {
       progress->become_probe(progress->match_index + 1);
@@ -91,6 +91,7 @@ void Raft::reply_to_snapshot(NodeId to, LogIndex snapshot_index, bool rejected) 
   reply.term = hard_state_.term;
   reply.rejected = rejected;
   reply.vouches = may_vote_;
+  reply.is_copy = is_copy_;
   reply.snapshot_index = snapshot_index;
   reply.match_index = commit_index_;
   send_when_durable(to, reply);

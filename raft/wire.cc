@@ -50,6 +50,7 @@ void write(const AppendEntriesReply& message, wire::Envelope& envelope, WireFram
   proto.set_hint_index(message.hint_index.value);
   proto.set_hint_term(message.hint_term.value);
   proto.set_has_room(message.has_room);
+  proto.set_is_copy(message.is_copy);
 }
 
 void write(const RoundReply& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
@@ -70,7 +71,8 @@ void write(const RequestVote& message, wire::Envelope& envelope, WireFrame& /*fr
 void write(const RequestVoteReply& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
   wire::RequestVoteReply& proto = *envelope.mutable_request_vote_reply();
   proto.set_pre_vote(message.pre_vote);
-  proto.set_granted(message.granted);
+  proto.set_granted(message.granted && !message.is_copy);
+  proto.set_granted_by_copy(message.granted && message.is_copy);
 }
 
 void write(const InstallSnapshot& message, wire::Envelope& envelope, WireFrame& /*frame*/) {
@@ -81,6 +83,7 @@ void write(const InstallSnapshotReply& message, wire::Envelope& envelope, WireFr
   wire::InstallSnapshotReply& proto = *envelope.mutable_install_snapshot_reply();
   proto.set_rejected(message.rejected);
   proto.set_vouches(message.vouches);
+  proto.set_is_copy(message.is_copy);
   proto.set_snapshot_index(message.snapshot_index.value);
   proto.set_match_index(message.match_index.value);
 }
@@ -170,6 +173,7 @@ Message read(const wire::AppendEntriesReply& proto, Term term) {
   message.hint_index = LogIndex{proto.hint_index()};
   message.hint_term = Term{proto.hint_term()};
   message.has_room = proto.has_room();
+  message.is_copy = proto.is_copy();
   return message;
 }
 
@@ -184,11 +188,16 @@ Message read(const wire::RequestVote& proto, Term term) {
   return message;
 }
 
+Message read(const wire::RequestVoteReply& proto, Term term) {
+  return RequestVoteReply{term, proto.pre_vote(), proto.granted() || proto.granted_by_copy(), proto.granted_by_copy()};
+}
+
 Message read(const wire::InstallSnapshotReply& proto, Term term) {
   InstallSnapshotReply message;
   message.term = term;
   message.rejected = proto.rejected();
   message.vouches = proto.vouches();
+  message.is_copy = proto.is_copy();
   message.snapshot_index = LogIndex{proto.snapshot_index()};
   message.match_index = LogIndex{proto.match_index()};
   return message;
@@ -210,8 +219,7 @@ Result<Message> read_message(const wire::Envelope& proto, const SharedBytes& pay
     case Case::kRequestVote:
       return read(proto.request_vote(), term);
     case Case::kRequestVoteReply:
-      return Message{
-          RequestVoteReply{term, proto.request_vote_reply().pre_vote(), proto.request_vote_reply().granted()}};
+      return read(proto.request_vote_reply(), term);
     case Case::kInstallSnapshot: {
       Result<SnapshotMetadata> snapshot = from_proto(proto.install_snapshot().snapshot());
       if (!snapshot.ok()) return snapshot.error();

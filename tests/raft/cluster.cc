@@ -132,6 +132,7 @@ void Cluster::restart(std::uint64_t id) {
     if (!restored.restart_log && entry.index > node.disk.snapshot.index) restored.entries.push_back(entry);
   }
   restored.may_vote = node.may_vote;
+  restored.is_copy = node.is_copy;
   node.state = node.disk.snapshot_state;
   node.applied = node.disk.snapshot.index;
   start(node, std::move(restored));
@@ -182,6 +183,15 @@ void Cluster::damage(std::uint64_t id, LogIndex from, bool knows) {
   std::erase_if(disk.entries, [from](const Entry& entry) { return entry.index >= from; });
   disk.commit_index = std::max(disk.snapshot.index, std::min(disk.commit_index, from - 1));
   if (knows) node.may_vote = false;
+}
+
+void Cluster::put_back(std::uint64_t id, Disk copy) {
+  Node& node = nodes_.at(id);
+  if (node.raft != nullptr) crash(id);
+  node.disk = std::move(copy);
+  node.may_vote = false;
+  node.is_copy = true;
+  restart(id);
 }
 
 void Cluster::crash(std::uint64_t id, std::size_t requests, std::size_t entries) {
@@ -248,6 +258,7 @@ void Cluster::step(std::uint64_t id, Input input) {
   if (repaired) {
     say(std::to_string(id) + " is whole again");
     node.may_vote = true;
+    node.is_copy = false;
     step(id, VotingRestored{});
   }
   if (became_leader && auto_term_start) {

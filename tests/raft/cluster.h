@@ -49,6 +49,7 @@ struct Node {
   LogIndex applied;
   std::optional<SnapshotToReceive> receiving;
   bool may_vote = true;
+  bool is_copy = false;
   bool holds_disk = false;   // settle() leaves its disk requests alone
   bool holds_apply = false;  // Applied is not reported
 };
@@ -93,6 +94,8 @@ class Cluster {
   void wipe(std::uint64_t id);
   // Crashes; its disk has lost the entries from there on, which it may have acknowledged, and it knows, or does not.
   void damage(std::uint64_t id, LogIndex from, bool knows = true);
+  // Crashes, and starts on this copy of an earlier disk.
+  void put_back(std::uint64_t id, Disk copy);
   // The node's own snapshot at its applied index.
   void take_snapshot(std::uint64_t id);
   void finish_snapshot(std::uint64_t id, bool success = true);
