@@ -25,6 +25,9 @@ class File {
   // Reserves disk space for the first `size` bytes without writing them, and extends the file to that size. The new
   // bytes read as zeros. Returns false if the file system cannot do that.
   [[nodiscard]] virtual Result<bool> allocate(std::uint64_t /*size*/) { return false; }
+  // Allocates `size` bytes without extending the file, if the file system is known to keep them until the file is
+  // truncated. FileStatus::allocated_bytes tells whether that has happened.
+  virtual void allocate_past_end(std::uint64_t /*size*/) {}
   // Fills `into` from `offset`; fewer bytes than asked means the end of the file.
   [[nodiscard]] virtual Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) = 0;
   // fdatasync, again if a signal interrupted it. Any other error is final: the kernel may have dropped the dirty pages
@@ -35,6 +38,15 @@ class File {
 };
 
 enum class OpenMode { kRead, kReadWrite, kCreateNew /* fails if the name exists */, kCreateOrTruncate };
+
+// What the file system records about a file. Times are nanoseconds since 1970.
+struct FileStatus {
+  std::uint64_t inode = 0;     // 0 unless the file system is known to keep it from one mount to the next
+  std::uint64_t birth_ns = 0;  // 0 if the file system does not record it
+  std::uint64_t modified_ns = 0;
+  std::uint64_t changed_ns = 0;  // of the content or the attributes; no program can set this time
+  std::uint64_t allocated_bytes = 0;
+};
 
 // Held for as long as the object lives; another process, or a second call in this one, gets ErrorCode::kInUse (row 17).
 class FileLock {
@@ -59,6 +71,10 @@ class FileSystem {
   [[nodiscard]] virtual Result<std::unique_ptr<FileLock>> lock(const std::string& path) = 0;
   // False only if there is certainly no such name: where it cannot be told, whatever is done with the name says why.
   [[nodiscard]] virtual bool exists(const std::string& path) = 0;
+  // kUnsupported if this file system records nothing about its files.
+  [[nodiscard]] virtual Result<FileStatus> status(const std::string& path) {
+    return Error{ErrorCode::kUnsupported, "stat " + path + ": not supported"};
+  }
   // Bytes an unprivileged process may still write on the file system that holds `directory`: tells when space is back.
   [[nodiscard]] virtual Result<std::uint64_t> free_bytes(const std::string& directory) = 0;
 };

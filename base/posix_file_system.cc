@@ -1,7 +1,9 @@
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -33,6 +35,23 @@ auto uninterrupted(const Call& call) {
   auto result = call();
   while (result < 0 && errno == EINTR) result = call();
   return result;
+}
+
+bool is_local(const struct statfs& volume) {
+  constexpr auto kLocalTypes = std::to_array<std::uint32_t>(
+      {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC, OVERLAYFS_SUPER_MAGIC});
+  return std::ranges::contains(kLocalTypes, static_cast<std::uint32_t>(volume.f_type));
+}
+
+// FUSE, SMB and overlay file systems may number their files anew at each mount.
+bool keeps_inode_numbers(const std::string& path) {
+  struct statfs volume {};
+  if (::statfs(path.c_str(), &volume) != 0) return false;
+  return volume.f_type == NFS_SUPER_MAGIC || (is_local(volume) && volume.f_type != OVERLAYFS_SUPER_MAGIC);
+}
+
+std::uint64_t nanoseconds_of(const statx_timestamp& time) {
+  return static_cast<std::uint64_t>(time.tv_sec) * 1'000'000'000 + time.tv_nsec;
 }
 
 class PosixFile final : public File {
@@ -100,6 +119,12 @@ class PosixFile final : public File {
     // A system call filter may answer ENOSYS or EPERM.
     if (errno == EOPNOTSUPP || errno == ENOSYS || errno == EPERM) return false;
     return error("fallocate", errno);
+  }
+
+  void allocate_past_end(std::uint64_t size) override {
+    struct statfs volume {};
+    if (::fstatfs(descriptor_.get(), &volume) != 0 || !is_local(volume)) return;
+    uninterrupted([&] { return ::fallocate(descriptor_.get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(size)); });
   }
 
   Status sync_data() override {
@@ -252,6 +277,22 @@ class PosixFileSystem final : public FileSystem {
 
   bool exists(const std::string& path) override {
     return ::access(path.c_str(), F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+  }
+
+  Result<FileStatus> status(const std::string& path) override {
+    struct statx file {};
+    constexpr unsigned kWanted = STATX_BASIC_STATS | STATX_BTIME;
+    if (uninterrupted([&] { return ::statx(AT_FDCWD, path.c_str(), 0, kWanted, &file); }) != 0) {
+      const int number = errno;
+      Error error = system_error("stat", path, number);
+      if (number == EPERM || number == ENOSYS) error.code = ErrorCode::kUnsupported;  // some sandboxes refuse statx
+      return error;
+    }
+    return FileStatus{.inode = keeps_inode_numbers(path) ? std::uint64_t{file.stx_ino} : 0,
+                      .birth_ns = (file.stx_mask & STATX_BTIME) != 0 ? nanoseconds_of(file.stx_btime) : 0,
+                      .modified_ns = nanoseconds_of(file.stx_mtime),
+                      .changed_ns = nanoseconds_of(file.stx_ctime),
+                      .allocated_bytes = std::uint64_t{file.stx_blocks} * 512};
   }
 
   Result<std::uint64_t> free_bytes(const std::string& directory) override {

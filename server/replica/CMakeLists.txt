@@ -33,7 +33,8 @@ target_link_libraries(state PUBLIC settings commands proxy_protocol store raft r
 
 # The data directory.
 add_library(disk
-  disk/committed_entry_reader.cc disk/directory_report.cc disk/disk_reserve.cc disk/graph_files.cc
+  disk/committed_entry_reader.cc disk/directory_report.cc disk/directory_stamp.cc disk/disk_reserve.cc
+  disk/graph_files.cc
   disk/incoming_directory.cc disk/log_bounds.cc disk/log_contents.cc disk/log_retention.cc disk/long_log.cc
   disk/new_cluster.cc disk/repair_mark.cc disk/skipped_command_file.cc disk/snapshot_dump.cc disk/snapshot_files.cc
   disk/storage.cc disk/storage_recovery.cc disk/storage_reset.cc disk/unsynced_mark.cc disk/write_access.cc

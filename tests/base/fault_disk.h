@@ -24,6 +24,7 @@ struct SectorImage {
 struct FaultFileSystem::Inode {
   std::string content;
   std::uint64_t durable_size = 0;
+  std::uint64_t birth = 0;  // set when it is first asked for
   std::vector<SectorImage> unsynced;  // oldest first; the current contents are the newest version
   // Sectors whose sync failed: the pages look clean, so that a later sync does not write them (storage-faults row 5).
   std::vector<SectorImage> dropped;

@@ -352,6 +352,8 @@ std::unique_ptr<FaultFileSystem> FaultFileSystem::clone() const {
     }
   }
   copy->capacity_ = capacity_;
+  copy->records_births = records_births;
+  copy->status_clock_ns_ = status_clock_ns_;
   copy->lying_data_syncs_ = lying_data_syncs_;
   copy->lying_directory_syncs_ = lying_directory_syncs_;
   return copy;
@@ -408,6 +410,16 @@ std::string FaultFileSystem::content(const std::string& path) const {
   const std::shared_ptr<Inode> inode = find(path);
   ensure(inode != nullptr, "a test looks at a file that is there");
   return inode->content;
+}
+
+Result<FileStatus> FaultFileSystem::status(const std::string& path) {
+  if (!records_births) return FileSystem::status(path);
+  if (directories_.contains(path)) return FileStatus{};
+  const std::shared_ptr<Inode> inode = find(path);
+  if (inode == nullptr) return Error{ErrorCode::kNotFound, "stat " + path + ": no such file"};
+  status_clock_ns_ += 1'000'000'000;
+  if (inode->birth == 0) inode->birth = status_clock_ns_;
+  return FileStatus{.birth_ns = inode->birth, .modified_ns = status_clock_ns_, .changed_ns = status_clock_ns_};
 }
 
 void FaultFileSystem::set_content(const std::string& path, std::string bytes) {

@@ -59,6 +59,10 @@ class FaultFileSystem final : public FileSystem {
   bool exists(const std::string& path) override;
   Result<std::uint64_t> free_bytes(const std::string& directory) override;
 
+  // kUnsupported unless `records_births` is set. Each call takes a second, and finds the file just modified.
+  Result<FileStatus> status(const std::string& path) override;
+  bool records_births = false;
+
   // Power fails: of every unsynced sector one of the contents since the last sync remains, of unsynced names a random
   // subset. The seed decides, among other things whether nothing, everything or a random part survives. Faults that
   // were set are forgotten, capacity stays.
@@ -123,6 +127,7 @@ class FaultFileSystem final : public FileSystem {
   std::vector<PlannedFault> faults_;
   std::map<std::string, std::uint64_t> locks_;  // path to the generation that holds it
   std::uint64_t generation_ = 0;
+  std::uint64_t status_clock_ns_ = 0;
   std::optional<std::uint64_t> capacity_;
   std::optional<std::uint64_t> stop_countdown_;
   bool stopped_ = false;

@@ -40,7 +40,9 @@ void World::begin_faults() {
   recur(FaultKind::kArchive, plan_.archive_ms, &World::disturb_an_archive);
   recur(FaultKind::kMemory, plan_.memory_ms, &World::rot_memory);
   recur(FaultKind::kOldCopy, plan_.copy_ms,
-        plan_.present_copies ? &World::put_back_present_copy : &World::restore_old_copy);
+        plan_.recognized_copies ? &World::put_back_recognized_copy
+        : plan_.present_copies  ? &World::put_back_present_copy
+                                : &World::restore_old_copy);
 }
 
 void World::count(FaultKind kind) {

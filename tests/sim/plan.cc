@@ -252,8 +252,8 @@ Plan draw_audits(std::uint64_t seed) {
   return plan;
 }
 
-// Starts nodes on old copies of their directories. Peers detect such a copy by its lower boot number, which they keep
-// only in memory, so this plan restarts no other node (docs/operate/membership.md).
+// Starts nodes on old copies of their directories. If a node cannot recognize its copy, as with a disk image, peers
+// detect it by its lower boot number. They keep that only in memory, so no other node restarts then.
 Plan draw_copies(std::uint64_t seed) {
   Random random(seed * 0xaf251af3b0f025b5U + 17);
   Plan plan;
@@ -270,6 +270,13 @@ Plan draw_copies(std::uint64_t seed) {
   // Until the leader has told it what it forgot, such a node may give a vote that it should refuse: nobody stands.
   plan.present_copies = random.chance(1, 2);
   if (plan.present_copies) plan.reset_ms = plan.slow_link_ms = 0;
+  // A node that recognizes its copy is safe under any other fault.
+  plan.recognized_copies = seed % 3 == 2;
+  if (plan.recognized_copies) {
+    plan.power_ms = rate(random, 2'000, 10'000);
+    plan.pause_ms = rate(random, 1'000, 5'000);
+    plan.partition_ms = random.between(1'000, 5'000);
+  }
   return plan;
 }
 
@@ -387,6 +394,7 @@ std::string Plan::describe() const {
   say("wipe", wipe_ms);
   say("amnesia", amnesia_ms);
   say("old copy", copy_ms);
+  say("recognized", recognized_copies ? 1 : 0);
   say("of the present boot", present_copies ? 1 : 0);
   say("memory", memory_ms);
   say("poison", poison_ms);

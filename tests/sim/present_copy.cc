@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "raft/raft.h"
 #include "tests/sim/world.h"
 
@@ -41,6 +43,33 @@ void World::put_back_present_copy() {
       node.kill();
       node.start();
     });
+  });
+}
+
+// Replaces any node's directory by a copy that the node recognizes, whoever leads and whatever else has failed. Only one
+// node runs on a copy at a time, so no acknowledged write may be lost.
+void World::put_back_recognized_copy() {
+  Node& node = any_node();
+  const auto counts = [](const auto& one) {
+    return one->up() && one->replica().raft() != nullptr && one->replica().raft()->may_vote();
+  };
+  if (copied_ || !std::ranges::all_of(nodes_, counts)) return;
+  copied_ = true;
+  observer.disks_rot = true;
+  const std::uint64_t member = node.member();
+  std::map<std::string, std::string> copy;
+  for (const std::string& path : node.files().paths()) copy[path] = node.files().content(path);
+  schedule_.after(random_.between(1, 2 * kSecond_us), [this, &node, member, copy = std::move(copy)] {
+    copied_ = false;
+    if (!node.up()) return;
+    ++crashes_;
+    node.kill();
+    node.wipe();
+    for (const auto& [path, content] : copy) node.files().set_content(path, content);
+    observer.forgets(member);
+    ++copies_;
+    trace_.note(schedule_.now_us(), "recognized copy", node.id(), member);
+    node.start();
   });
 }
 

@@ -51,6 +51,7 @@ World::World(const Plan& plan)
     nodes_.push_back(
         std::make_unique<Node>(id, random_.next(), plan.bug, settings_of(id), schedule_, network_, trace_, *this));
     Node& node = *nodes_.back();
+    node.files().records_births = plan.recognized_copies;
     const auto skew = static_cast<std::int64_t>(random_.below(2 * plan.skew_max_ms + 1));
     node.jump_wall_clock(skew - static_cast<std::int64_t>(plan.skew_max_ms));
     const std::uint64_t drift = random_.below(static_cast<std::uint64_t>(2 * plan.drift_max_ppm + 1));

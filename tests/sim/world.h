@@ -141,6 +141,7 @@ struct Plan {
   std::uint64_t amnesia_ms = 0;     // ... while a vote of the one who forgot would elect who lacks entries
   std::uint64_t copy_ms = 0;        // a directory is replaced by a copy of an earlier boot
   bool present_copies = false;      // ... or of the present one, which nobody can tell by its number
+  bool recognized_copies = false;   // ... or of any boot, on a file system that lets the node recognize it
   std::uint64_t memory_ms = 0;      // a value in memory is another one, once in a life
   std::uint64_t poison_ms = 0;      // a client sends a command that crashes nodes
   std::uint64_t archive_ms = 0;     // an archive's volume fails, hangs, or loses files
@@ -313,6 +314,7 @@ class World final : public Node::Watcher {
   void restore_old_copy();
   void throw_away_copy(Node& node);
   void put_back_present_copy();  // present_copy.cc
+  void put_back_recognized_copy();
   [[nodiscard]] std::uint64_t progress_bound_us() const {
     return (std::uint64_t{plan_.election_timeout_ms} * 10 + 1'000) * 1'000;
   }

@@ -34,9 +34,10 @@ bool holds_commands_only(const DiskRequest& request) {
 Storage::Storage(FileSystem& files, wal::DataDirectory directory, Options options)
     : files_(files),
       directory_(std::move(directory)),
-      options_(options),
-      reserve_(files, directory_.path(), options.reserve_bytes),
-      retention_(identity_, hard_state_, places_, reserve_, options.archive) {}
+      options_(std::move(options)),
+      stamp_(files, directory_.path()),
+      reserve_(files, directory_.path(), options_.reserve_bytes),
+      retention_(identity_, hard_state_, places_, reserve_, options_.archive) {}
 
 Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::string& directory,
                                                const Options& options) {
@@ -64,13 +65,27 @@ Result<std::unique_ptr<Storage>> Storage::open(FileSystem& files, const std::str
                                                   "--restore created it, repeat the restore with --node-id {2}",
                                                   directory, data.identity()->node_id, options.node)};
   }
-  if (Result<std::uint64_t> boot = data.raise_boot(options.lease_us); !boot) return boot.error();
-  storage->identity_ = *data.identity();
+  if (Status begun = storage->begin_boot(); !begun) return begun.error();
   if (Status found = storage->reserve_.find(); !found) return found.error();
   Result<std::string> snapshots = data.snapshot_directory();
   if (!snapshots) return snapshots.error();
   storage->snapshot_directory_ = *snapshots;
   return storage;
+}
+
+// Finds out whether the directory is a copy, and raises the boot number. The original of a copy may have used the next
+// boot numbers: peers would refuse them, and the node would take that boot's log entries for those of its own clients.
+// A copy therefore continues at the Unix time in seconds.
+Status Storage::begin_boot() {
+  identity_ = *directory_.identity();
+  if (Status examined = stamp_.examine(identity_); !examined) return examined;
+  if (stamp_.is_copy()) {
+    identity_.boot = std::max(identity_.boot, stamp_.examined_at_s());
+    if (Status set = directory_.set_identity(identity_); !set) return set;
+  }
+  if (Result<std::uint64_t> boot = directory_.raise_boot(options_.lease_us); !boot) return boot.error();
+  identity_ = *directory_.identity();
+  return stamp_.is_copy() ? Status(Done{}) : stamp_.renew(identity_);
 }
 
 // Creates the first log segment if there is none, as when the disk was full at the first start. A directory with a vote
@@ -99,6 +114,9 @@ Status Storage::write_metadata(const DiskRequest& request) {
   }
   if (request.repaired && (mark_->repair() == Repair::kEntries || mark_->repair() == Repair::kUnsynced)) {
     if (Status set = mark_->set(Repair::kNone); !set) return set;
+  }
+  if (request.repaired && stamp_.is_copy()) {
+    if (Status renewed = stamp_.renew(identity_); !renewed) return renewed;
   }
   if (request.raft.forgot && mark_->repair() == Repair::kNone) {
     if (Status set = mark_->set(Repair::kEntries); !set) return set;
@@ -162,7 +180,8 @@ Status Storage::end() {
   if (log_ == nullptr || !unsynced_) return Done{};
   if (Status synced = log_->sync(); !synced) return synced;
   retention_.notify_archive();
-  return unsynced_->clear();
+  if (Status cleared = unsynced_->clear(); !cleared || stamp_.is_copy()) return cleared;
+  return stamp_.renew(identity_);
 }
 
 Status Storage::write(const std::vector<DiskRequest>& requests) {

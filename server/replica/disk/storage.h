@@ -14,6 +14,7 @@
 #include "raft/types.h"
 #include "server/replica/cluster_id.h"
 #include "server/replica/disk/archive/archive_feed.h"
+#include "server/replica/disk/directory_stamp.h"
 #include "server/replica/disk/disk_reserve.h"
 #include "server/replica/disk/log_bounds.h"
 #include "server/replica/disk/log_contents.h"
@@ -144,6 +145,7 @@ class Storage {
 
  private:
   Storage(FileSystem& files, wal::DataDirectory directory, Options options);
+  [[nodiscard]] Status begin_boot();
   [[nodiscard]] Status load_snapshot_into(Recovered& recovered, const Progress& progress);
   [[nodiscard]] Status mark_lost_log(const raft::SnapshotMetadata& snapshot);
   [[nodiscard]] Result<LogContents> open_log(const raft::SnapshotMetadata& snapshot);
@@ -185,6 +187,7 @@ class Storage {
   raft::HardState hard_state_;
 
   EntryPlaces places_;
+  DirectoryStamp stamp_;
   std::optional<RepairMark> mark_;
   bool log_is_lost_ = false;  // as `recover` found it: not a single file, and the node is not new
   std::optional<UnsyncedMark> unsynced_;

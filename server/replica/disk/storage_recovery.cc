@@ -82,7 +82,8 @@ Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   if (Status reloaded = reload_uncommitted(restored, *log_, places_); !reloaded) return reloaded.error();
   retention_.note_hard_state(contents->hard_state_record);
   restored.restart_log = !contents->leads_to_snapshot();
-  restored.may_vote = mark_->repair() == Repair::kNone;
+  restored.may_vote = mark_->repair() == Repair::kNone && !stamp_.is_copy();
+  restored.is_copy = stamp_.is_copy() && mark_->repair() != Repair::kVote;
   recovered->repair = mark_->repair();
   recovered->diverged = diverged;
   recovered->log_bytes = log_->size_on_disk();

@@ -38,7 +38,8 @@ Status Storage::forget_state() {
 Status Storage::change_group(const wal::Identity& identity) {
   wal::TwoSlotFile next = wal::TwoSlotFile::anew(files_, directory_.path(), kNextIdentityFile);
   if (Status written = next.write(wal::encode_identity(identity)); !written) return written;
-  const Status replaced = replace_contents(identity);
+  Status replaced = replace_contents(identity);
+  if (replaced) replaced = stamp_.renew(identity);
   if (replaced) return replaced;
   // The old log is closed, so even a lack of space is final for this process.
   return Error{ErrorCode::kIo, "cannot prepare the data directory for another shard: " + replaced.error().message};

@@ -64,7 +64,9 @@ void Group::restore(Recovered& recovered) {
   snapshots_.start(snapshot.index, recovered.log_bytes);
   snapshots_.set_log_room(recovered.log_room);
   check_.audit().start(now_.monotonic_us);
-  log_.restore(std::move(recovered.restored), recovered.repair == Repair::kUnsynced, now_);
+  // The repair of a copy is never abandoned, because a copy may lack more than the unsynced writes.
+  const bool lost_only_unsynced = recovered.repair == Repair::kUnsynced && !recovered.restored.is_copy;
+  log_.restore(std::move(recovered.restored), lost_only_unsynced, now_);
 }
 
 void Group::start(const wal::Identity& identity) {
@@ -84,7 +86,7 @@ void Group::handle_output(const raft::Output& output) {
   if (output.overruled) {
     check_.mark_diverged(
         "This node has committed writes that the leader's log lacks, because a majority lost unsynced writes "
-        "(appendfsync is not 'always')");
+        "(appendfsync is not 'always'), or because data directories were restored from copies");
   }
   if (!output.committed.empty()) pipeline_.committed(raft()->commit_index(), now_.monotonic_us);
   for (const raft::ReadState& read : output.reads) reads_.confirmed(read.id.value, read.index, read.by_lease);

@@ -108,6 +108,11 @@ void ReplicatedLog::carry_out(Time now) {
     host_.log(LogLevel::kWarning, disk_full() ? "Giving up leadership: this node's disk is full"
                                               : "Giving up leadership: a write to this node's disk has stalled");
   }
+  if (output_.elected_by_copies) {
+    host_.log(LogLevel::kWarning,
+              "No quorum has its original data directories, so all voters have elected the most advanced log, which is "
+              "this node's. If the directories are older copies, the writes that none of them has are lost");
+  }
   if (output_.disk.wanted()) write(std::exchange(output_.disk, {}), now);
   if (output_.repaired) {
     DiskRequest request;

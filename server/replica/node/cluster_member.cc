@@ -27,6 +27,12 @@ void ClusterMember::restore(Recovered& recovered) {
     host_.log(LogLevel::kWarning,
               "This node has lost the record of its Raft vote, so it replicates but can never vote again under this "
               "node id. Remove it from the cluster (CLUSTER FORGET), empty its data directory and join it again.");
+  } else if (group_.replicated_log().restored().is_copy) {
+    host_.log(LogLevel::kWarning,
+              fmt::format("The data directory {} is a copy, and may lack writes that this node has acknowledged. The "
+                          "node does not count toward quorum until a leader has repaired it. If the other nodes cannot "
+                          "elect one, start all voters.",
+                          settings_.values().dir));
   } else if (!group_.replicated_log().restored().may_vote) {
     host_.log(LogLevel::kWarning,
               "This node may have lost entries it had acknowledged: it does not vote or count toward quorum until the "
