@@ -22,6 +22,7 @@
 #include "server/net/listen_address.h"
 #include "server/net/process.h"
 #include "server/net/process_view.h"
+#include "server/net/redis_files.h"
 #include "server/net/say.h"
 #include "server/net/server.h"
 #include "server/net/shared_archive_feed.h"
@@ -63,26 +64,6 @@ int refuse(const Error& error, ExitStatus status) {
 
 static_assert(static_cast<int>(ExitStatus::kRebuild) == redraft::replica::kRebuildStatus);
 static_assert(static_cast<int>(ExitStatus::kDirectoryUnavailable) == redraft::replica::kUnreadableLogStatus);
-
-void warn_not_loaded(const std::string& path) {
-  say::warning(
-      "{0} holds Redis data, which redraft does not load at startup. To import it once this node is running: "
-      "redraft-admin import {0}",
-      path);
-}
-
-// Warns about Redis RDB and AOF files in the data directory, because the node does not load them.
-void tell_of_foreign_data(redraft::FileSystem& files, const redraft::replica::Settings& settings, bool is_new) {
-  const std::string& directory = settings.values().dir;
-  const std::string dump = directory + "/" + *settings.find("dbfilename");
-  if (is_new) say::notice("The data directory {} is new: this node starts without data", directory);
-  if (!is_new) return;
-  if (files.exists(dump)) warn_not_loaded(dump);
-  const std::array<std::string, 2> logs{*settings.find("appenddirname"), *settings.find("appendfilename")};
-  for (const std::string& name : logs) {
-    if (const std::string path = directory + "/" + name; files.exists(path)) warn_not_loaded(path);
-  }
-}
 
 // Starts the server log. Creates the data directory first, because the log file may be inside it.
 Status begin_log(redraft::FileSystem& files, const redraft::replica::Settings& settings) {
@@ -169,6 +150,10 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (const auto names = redraft::replica::CommandNames::of(settings.values().renamed_commands); !names.ok()) {
     return refuse(names.error(), ExitStatus::kConfiguration);
   }
+  const std::string bootstrap_refusal = redraft::net::explain_redis_files(*files, settings);
+  if (!bootstrap_refusal.empty() && redraft::net::would_bootstrap_at_once(*files, settings)) {
+    return refuse(redraft::invalid_input(bootstrap_refusal), ExitStatus::kConfiguration);
+  }
   if (const auto status = redraft::net::begin_process(settings)) return static_cast<int>(*status);
   say::notice("redraft {} (commit {}, compatible with Redis {}), pid {}, is starting",
               redraft::replica::kRedraftVersion, redraft::replica::kRedraftCommit, *settings.find("redis-version"),
@@ -199,7 +184,8 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .lease_us = settings.values().lease_us(),
       .replay_memory_max =
           std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256),
-      .start_job = redraft::net::ThreadJob::start};
+      .start_job = redraft::net::ThreadJob::start,
+      .bootstrap_refusal = bootstrap_refusal};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),
@@ -208,7 +194,9 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   redraft::net::ApplyRecordFile apply_record(settings.values().dir);
   const redraft::net::CrashReporter crash_reporter(settings.values().log_file, &apply_record);
   apply_record.begin_process((*storage)->identity().incarnation, (*storage)->identity().boot);
-  tell_of_foreign_data(*files, settings, (*storage)->identity().boot == 1);
+  if ((*storage)->identity().boot == 1) {
+    say::notice("The data directory {} is new: this node starts without data", settings.values().dir);
+  }
 
   if (const auto line = redraft::replica::fit_log_to_disk(settings, *files)) say::warning("{}", *line);
   (*storage)->set_bounds(redraft::replica::log_bounds(settings.values()));

@@ -18,5 +18,5 @@ set_source_files_properties(tcp_counters.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSIO
 
 # The replica's host.
 add_library(net apply_record_file.cc archive_thread.cc crash_report.cc server.cc ports.cc replica_of.cc disk_threads.cc
-  startup.cc tls/certificates.cc tls/directives.cc clients/busy_clients.cc clients/tls_handshakes.cc)
+  redis_files.cc startup.cc tls/certificates.cc tls/directives.cc clients/busy_clients.cc clients/tls_handshakes.cc)
 target_link_libraries(net PUBLIC net_transport replica)

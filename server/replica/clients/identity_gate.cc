@@ -69,7 +69,7 @@ std::optional<bool> IdentityGate::admit(Session& session, const commands::Comman
     return refuse(session, command, fence_.explanation());
   }
   if (bootstrap_.waits() && is_refused_behind_fence(session, command)) {
-    return refuse(session, command, Bootstrap::kWaitingReason);
+    return refuse(session, command, bootstrap_.waiting_reason());
   }
   if (command.has(commands::kAssignsSlots) && !knows_its_place() && !must_wait()) {
     return refuse(session, command, "The group of this node has not elected its first leader");

@@ -87,6 +87,7 @@ struct Recovered {
   Repair repair = Repair::kNone;      // with restored.may_vote == false
   bool diverged = false;              // the state and the log were discarded, because the state had diverged
   std::vector<std::string> warnings;  // what was damaged, for the operator
+  std::string bootstrap_refusal;      // from Storage::Options
 };
 
 // The data directory of one node: identity, vote, log and where its snapshots are. Owned by the disk thread after
@@ -113,6 +114,7 @@ class Storage {
     // `recover` keeps this many bytes of the log in memory. The caller reads the rest from disk (long_log.h).
     std::uint64_t replay_memory_max = ~std::uint64_t{0};
     BackgroundJob::Start start_job = {};  // see wal::Options
+    std::string bootstrap_refusal = {};   // why no new cluster may begin in this directory; empty if one may
   };
 
   // Takes the lock, reads or creates the identity, raises the boot number durably.

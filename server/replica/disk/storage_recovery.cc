@@ -25,6 +25,7 @@ Error corrupt_directory(const std::string& what) {
 Result<std::unique_ptr<Recovered>> Storage::recover(const Progress& progress) {
   auto recovered = std::make_unique<Recovered>();
   recovered->identity = identity_;
+  recovered->bootstrap_refusal = options_.bootstrap_refusal;
   Result<RepairMark> mark = RepairMark::open(files_, directory_.group_path());
   if (!mark) return mark.error();
   mark_.emplace(std::move(*mark));

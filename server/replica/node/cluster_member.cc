@@ -42,6 +42,7 @@ void ClusterMember::restore(Recovered& recovered) {
     cluster_ = {};
     recovered.identity.cluster_id = {};
   }
+  if (cluster_ == ClusterId{}) peers_.bootstrap().forbid(std::move(recovered.bootstrap_refusal));
   peers_.set_own_address(own_address(), own_host_is_guessed());
   peers_.set_identity(recovered.identity);
   identity_ = recovered.identity;
@@ -126,11 +127,17 @@ void ClusterMember::form_cluster(Time now) {
     if (const auto contact = parse_join(settings_.values().join)) {
       contacts.push_back({contact->host, contact->port, contact->peer_port});
     }
+    if (peers_.bootstrap().is_forbidden()) {
+      host_.log(LogLevel::kWarning,
+                "The data directory has a Redis's files, which this node does not load: it gets its data from the "
+                "cluster that it joins. redraft-admin import can load the files into that cluster");
+    }
     membership_.join(std::move(contacts));
     return;
   }
   link_to_initial_members();
-  if (peers_.bootstrap().waits()) return host_.log(LogLevel::kWarning, std::string(Bootstrap::kWaitingReason));
+  const Bootstrap& bootstrap = peers_.bootstrap();
+  if (bootstrap.waits()) return host_.log(LogLevel::kWarning, std::string(bootstrap.waiting_reason()));
   if (settings_.values().initial_cluster.size() <= 1) bootstrap_alone(now);
 }
 
@@ -214,7 +221,7 @@ void ClusterMember::announce() {
 
 std::string ClusterMember::no_leader_reason() const {
   if (group_.halted()) return "is down at this node: " + group_.poison().explain();
-  if (peers_.bootstrap().waits()) return "is down. " + std::string(Bootstrap::kWaitingReason);
+  if (peers_.bootstrap().waits()) return "is down. " + std::string(peers_.bootstrap().waiting_reason());
   if (const std::string missing = peers_.missing(); !missing.empty()) return "waits for " + missing;
   const std::string why = membership_.last_error();
   return why.empty() ? why : "is down: " + why;

@@ -72,7 +72,7 @@ local::NodeView NodeViews::view() const {
   view.loading = node_.phase() == Phase::kLoading;
   view.stopping = node_.phase() == Phase::kStopping;
   view.joining = node_.membership().joining();
-  if (node_.peers().bootstrap().waits()) view.waiting_reason = Bootstrap::kWaitingReason;
+  if (node_.peers().bootstrap().waits()) view.waiting_reason = node_.peers().bootstrap().waiting_reason();
   view.removed = node_.group().removed();
   view.loading_started_s = node_.started().wall_ms / 1000;
   view.loading_bytes_total = node_.loading().bytes_total;

@@ -14,11 +14,20 @@ namespace {
 
 constexpr std::uint64_t kWarnInterval_us = 5'000'000;
 constexpr std::uint64_t kWaitingWarnInterval_us = 30'000'000;
+constexpr std::string_view kWaitingReason =
+    "This node has no data and has found no running member of its group, and 'bootstrap no' keeps it from starting "
+    "an empty cluster. If other members still have their data, start them. If all data directories are lost, run "
+    "redraft-admin restore with --nodes, or shard restore for one of several shards. If the group is new, run "
+    "redraft-admin bootstrap";
 
 }  // namespace
 
 bool Bootstrap::waits() const {
   return identity_.cluster_id == ClusterId{} && identity_.node_id != 0 && !is_permitted();
+}
+
+std::string_view Bootstrap::waiting_reason() const {
+  return is_forbidden() ? refusal_ : kWaitingReason;
 }
 
 std::string Bootstrap::peer_with_cluster() const {
@@ -31,6 +40,7 @@ std::string Bootstrap::peer_with_cluster() const {
 
 std::string Bootstrap::obstacle() const {
   if (std::string peer = peer_with_cluster(); !peer.empty()) return peer;
+  if (is_forbidden()) return refusal_;
   const std::string awaited = missing();
   return awaited.empty() ? awaited : "it waits for " + awaited;
 }
@@ -101,7 +111,7 @@ void Bootstrap::warn_if_waiting(Time now) {
   if (now.monotonic_us < warned_us_ + (waits() ? kWaitingWarnInterval_us : kWarnInterval_us)) return;
   const bool first = warned_us_ == 0;  // skip the first warning, because members start one after another
   warned_us_ = now.monotonic_us;
-  if (waits() && !first) return host_.log(LogLevel::kWarning, std::string(kWaitingReason));
+  if (waits() && !first) return host_.log(LogLevel::kWarning, std::string(waiting_reason()));
   const std::string text = first ? std::string() : missing();
   if (!text.empty())
     host_.log(LogLevel::kWarning, fmt::format("The cluster is not bootstrapped yet: waiting for {}", text));

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "raft/configuration.h"
@@ -26,13 +27,6 @@ namespace redraft::replica {
 // pitfall D10). With `bootstrap no` it also waits for the operator, because the group may have lost its data.
 class Bootstrap {
  public:
-  // The first sentence says what is wrong, and the rest what to do.
-  static constexpr std::string_view kWaitingReason =
-      "This node has no data and has found no running member of its group, and 'bootstrap no' keeps it from starting "
-      "an empty cluster. If other members still have their data, start them. If all data directories are lost, run "
-      "redraft-admin restore with --nodes, or shard restore for one of several shards. If the group is new, run "
-      "redraft-admin bootstrap";
-
   struct NewCluster {
     ClusterId id;
     raft::Configuration configuration;
@@ -48,8 +42,14 @@ class Bootstrap {
         addresses_(addresses),
         errors_(errors) {}
 
-  // Returns true while this node has no cluster, is not joining one, and is kept from bootstrapping by `bootstrap no`.
+  // Returns true while this node has no cluster, is not joining one, and is kept from bootstrapping by `bootstrap no`
+  // or by `forbid`.
   [[nodiscard]] bool waits() const;
+  // The first sentence says what is wrong, and the rest what to do.
+  [[nodiscard]] std::string_view waiting_reason() const;
+  // Keeps this node out of any new cluster, unless the reason is empty. The node may still join an existing cluster.
+  void forbid(std::string reason) { refusal_ = std::move(reason); }
+  [[nodiscard]] bool is_forbidden() const { return !refusal_.empty(); }
   // Overrides `bootstrap no` for this process.
   void permit() { permitted_ = true; }
   // Returns an empty string if this node is the one to bootstrap the cluster, and is connected to all other initial
@@ -67,7 +67,9 @@ class Bootstrap {
   void warn_if_waiting(Time now);
 
  private:
-  [[nodiscard]] bool is_permitted() const { return permitted_ || *settings_.find("bootstrap") == "yes"; }
+  [[nodiscard]] bool is_permitted() const {
+    return !is_forbidden() && (permitted_ || *settings_.find("bootstrap") == "yes");
+  }
   [[nodiscard]] std::vector<raft::Member> initial_members(const std::function<bool(const Peer&)>& fits) const;
 
   Host& host_;
@@ -79,6 +81,7 @@ class Bootstrap {
   const LinkErrors& errors_;
   std::uint64_t warned_us_ = 0;
   bool permitted_ = false;
+  std::string refusal_;
 };
 
 }  // namespace redraft::replica

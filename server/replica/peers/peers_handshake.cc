@@ -131,6 +131,10 @@ void Peers::receive_hello(PeerLink& link, std::string_view bytes) {
     note_mismatch(link, Mismatches::kOtherGroup);
     return refuse(link, reason);
   }
+  // Without this node's proof, the bootstrapping node cannot make it a member of a new cluster.
+  if (bootstrap_.is_forbidden() && !has_cluster() && link.peer.cluster_id.empty()) {
+    return refuse(link, "has no cluster, and this node takes no part in a bootstrap");
+  }
   const std::uint64_t wanted = link.dialled_node < kContactBase ? link.dialled_node : 0;
   // A member that has joined again has an id above those of initial-cluster. It tells an emptied node to do the same.
   const bool has_rejoined =

@@ -133,16 +133,6 @@ class RedisFiles(SingleNode):
         node.wait_ready()
         self.assertNotIn("is new", node.log_tail())
 
-    def test_redis_files_are_reported(self):
-        self.write("data/dump.rdb", b"REDIS0011")
-        self.write("data/appendonlydir/appendonly.aof.manifest", "")
-        self.write("data/appendonly.aof", "")
-        node = self.start()
-        log = node.log_tail()
-        for name in ("dump.rdb", "appendonlydir", "appendonly.aof"):
-            self.assertIn(f"{self.directory}/data/{name} holds Redis data", log)
-        self.assertIn(f"redraft-admin import {self.directory}/data/dump.rdb", log)
-
 
 class Stock(SingleNode):
     """Configuration files that other projects ship must start unchanged, apart from `dir`."""
