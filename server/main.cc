@@ -15,11 +15,13 @@
 #include "server/http/http_port.h"
 #include "server/net/apply_record_file.h"
 #include "server/net/archive_thread.h"
+#include "server/net/archive_units.h"
 #include "server/net/crash_report.h"
 #include "server/net/disk_threads.h"
 #include "server/net/entropy.h"
 #include "server/net/exit_status.h"
 #include "server/net/listen_address.h"
+#include "server/net/mounts.h"
 #include "server/net/process.h"
 #include "server/net/process_view.h"
 #include "server/net/redis_files.h"
@@ -130,10 +132,13 @@ std::unique_ptr<redraft::replica::ArchiveFeed> archive_feed(const redraft::repli
 
 redraft::replica::Archiver::Options archiver_options(const redraft::replica::Settings& settings,
                                                      const redraft::replica::Storage& storage) {
+  const redraft::net::NodeDirectories node{settings.values().dir, *settings.find("archive-dir")};
   return {.snapshots = storage.snapshot_directory(),
           .archive = *settings.find("archive-dir"),
           .interval_us = std::stoull(*settings.find("archive-interval")) * 1'000'000,
-          .keep_ms = std::stoull(*settings.find("archive-days")) * 86'400'000};
+          .keep_ms = std::stoull(*settings.find("archive-days")) * 86'400'000,
+          .check_volume = [node] { return redraft::net::check_mounted(node.archive); },
+          .required_by = [node] { return redraft::net::units_requiring_archive(node); }};
 }
 
 // Starts the node with a valid configuration, runs it until it shuts down, and returns the exit status.

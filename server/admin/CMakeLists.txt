@@ -1,5 +1,6 @@
 # The command line of redraft-admin: its parser and help, and a handler for each command.
 add_library(admin
+  archive_access.cc
   backups.cc bootstrap.cc certificates.cc command.cc commands.cc configuration.cc endpoint.cc full_group.cc help.cc
   import.cc init.cc install.cc log_search.cc machine_files.cc members.cc migration.cc named_nodes.cc proxies.cc
   rebalance.cc recover.cc report.cc restore_cluster.cc secrets.cc service_user.cc shard_check.cc shard_commands.cc

@@ -248,9 +248,6 @@ Status write_setup(const Arguments& arguments, Console& console) {
   if (const Status distinct = check_ports(named); !distinct) return console.usage_error(distinct.error().message);
   const std::string archive = arguments.text("--archive-dir");
   if (!archive.empty() && !archive.starts_with('/')) return console.usage_error("--archive-dir must begin with /");
-  if (archive.find_first_of("%\"\\\n") != std::string::npos) {
-    return console.usage_error("--archive-dir must not contain %, a double quote or a backslash, which systemd reads");
-  }
   const std::uint64_t proxy_port = arguments.number("--proxy-port", kUsualPort);
   if (proxy_port == 0 || proxy_port > UINT16_MAX) return console.usage_error("--proxy-port must be from 1 to 65535");
 

@@ -12,9 +12,11 @@
 #include <filesystem>
 
 #include "base/unique_fd.h"
+#include "server/admin/archive_access.h"
 #include "server/admin/handlers.h"
 #include "server/admin/machine_files.h"
 #include "server/admin/service_user.h"
+#include "server/net/archive_units.h"
 #include "server/tools/restore/lazy_source.h"
 
 namespace redraft::admin {
@@ -71,13 +73,29 @@ Status place_file(const std::string& path, const std::string& text, const Servic
   return error;
 }
 
-Status allow_archive(const MachineFiles& files, const ServiceUser& owner) {
-  const std::string drop_ins = fmt::format("/etc/systemd/system/{}.service.d", files.unit());
-  Status done = give_directory(files.archive(), owner);
-  if (done) done = posix_file_system()->make_directories(drop_ins);
-  const std::string text =
-      fmt::format("[Unit]\nRequiresMountsFor=\"{0}\"\n\n[Service]\nReadWritePaths=\"{0}\"\n", files.archive());
-  return done ? place_file(drop_ins + "/archive.conf", text, ServiceUser{}, 0644) : done;
+Status allow_archive(const MachineFiles& files) {
+  const std::string drop_ins = fmt::format("{}/{}.service.d", net::kUnitDirectory, files.unit());
+  const Status made = posix_file_system()->make_directories(drop_ins);
+  const std::string path = fmt::format("{}/{}", drop_ins, net::kArchiveDropIn);
+  return made ? place_file(path, net::kArchiveDropInText, ServiceUser{}, 0644) : made;
+}
+
+// The node needs no archive, so a failure here is only a warning.
+void prepare_archive(MachineFiles& files, const ServiceUser& owner, Console& console) {
+  const Result<ArchiveAccess> access = grant_archive_access(files.archive(), owner);
+  if (!access) {
+    return console.note(
+        fmt::format("Warning: the node may be unable to archive: {}. Repeat this command once that is "
+                    "fixed",
+                    access.error().message));
+  }
+  if (access->is_on_root_disk) {
+    console.note(fmt::format("Warning: the archive in {} is on this machine's root disk", files.archive()));
+  }
+  if (access->directory == files.archive()) return;
+  console.note(fmt::format("The node archives into {}, because it cannot be given access to {}", access->directory,
+                           files.archive()));
+  files.set_archive(access->directory);
 }
 
 Status place_files(const MachineFiles& files, const ServiceUser& owner, Console& console) {
@@ -87,7 +105,7 @@ Status place_files(const MachineFiles& files, const ServiceUser& owner, Console&
   umask(S_IWGRP | S_IWOTH);
   if (done) done = give_directory("/etc/redraft", owner);
   if (done) done = give_directory("/etc/redraft/tls", owner);
-  if (done && !files.archive().empty()) done = allow_archive(files, owner);
+  if (done && !files.archive().empty()) done = allow_archive(files);
   for (const std::string& path : conflicts) {
     const std::string previous = path + ".previous";
     if (done) unlink(previous.c_str());
@@ -118,6 +136,7 @@ Status install_setup(const Arguments& arguments, Console& console) {
   if (!files) return files.error();
   const std::vector<std::string> kept =
       arguments.has("--replace-secrets") ? std::vector<std::string>() : files->keep_secrets_of_machine();
+  if (!files->archive().empty()) prepare_archive(*files, *owner, console);
   Status done = place_files(*files, *owner, console);
   if (!done) return done;
   if (!kept.empty()) {

@@ -72,13 +72,13 @@ std::vector<std::string> MachineFiles::keep_secrets_of_machine() {
     const std::string& given = *settings_.find(name);
     const bool is_same = own == given || (name == "requirepass" && own == replica::local::hashed_requirepass(given));
     if (is_same || (own.empty() && !name.ends_with("-also"))) continue;
-    set_secret(name, own);
+    set_directive(name, own);
     kept.push_back(name);
   }
   return kept;
 }
 
-void MachineFiles::set_secret(const std::string& directive, const std::string& value) {
+void MachineFiles::set_directive(const std::string& directive, const std::string& value) {
   const auto file = secret_files_.find(directive);
   const bool fits_a_file = value == replica::secret_of_text(value) && value.find_first_of("\r\n") == std::string::npos;
   if (file != secret_files_.end() && fits_a_file) {

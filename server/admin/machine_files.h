@@ -20,6 +20,8 @@ class MachineFiles {
   [[nodiscard]] std::string unit() const { return is_proxy_ ? "redraft-proxy" : "redraft-server"; }
   [[nodiscard]] std::string config_name() const { return is_proxy_ ? "redraft-proxy.conf" : "redraft.conf"; }
   [[nodiscard]] const std::string& archive() const { return *settings_.find("archive-dir"); }
+  // Changes archive-dir in the text of the configuration file.
+  void set_archive(const std::string& directory) { set_directive("archive-dir", directory); }
   // Returns the content of each file, by its path below kConfigDirectory.
   [[nodiscard]] const std::map<std::string, std::string>& texts() const { return texts_; }
 
@@ -33,7 +35,7 @@ class MachineFiles {
   [[nodiscard]] bool is_unused_sample(const std::string& text) const;
   [[nodiscard]] bool has_data(const replica::Settings& settings) const;
   [[nodiscard]] bool shares_a_ca_with_machine() const;
-  void set_secret(const std::string& directive, const std::string& value);
+  void set_directive(const std::string& directive, const std::string& value);
 
   bool is_proxy_ = false;
   std::map<std::string, std::string> texts_;

@@ -8,11 +8,13 @@
 #include <optional>
 
 #include "server/admin/handlers.h"
+#include "server/admin/machine_files.h"
 #include "server/admin/proxies.h"
 #include "server/admin/secrets.h"
 #include "server/admin/trust.h"
 #include "server/client/wait.h"
 #include "server/http/units.h"
+#include "server/net/archive_units.h"
 
 namespace redraft::admin {
 namespace {
@@ -134,6 +136,15 @@ void add_node_problems(const Cluster& cluster, const Node& node, std::vector<htt
         problem.what.starts_with(kSelf) ? subject + problem.what.substr(kSelf.size()) : subject + ": " + problem.what;
     problems.push_back(std::move(problem));
   }
+}
+
+// A node reports its own units, but not if they have kept it from starting, or if it runs release 0.6.0.
+std::optional<http::Problem> diagnose_own_units(const Health& health) {
+  const auto node = net::NodeDirectories::of_configuration(std::string(kConfigDirectory) + "redraft.conf");
+  const std::string units = net::units_requiring_archive(node);
+  const auto names_them = [&units](const http::Problem& problem) { return problem.what.contains(units); };
+  if (units.empty() || std::ranges::any_of(health.problems, names_them)) return std::nullopt;
+  return http::archive_unit_problem("The node of this machine", units);
 }
 
 // Returns the time until the first of the node's certificates expires.
@@ -348,6 +359,10 @@ Status show_status(const Arguments& arguments, Console& console) {
   std::vector<http::Problem> further = http::diagnose_proxies(proxies);
   if (shards) std::ranges::move(diagnose_secrets(*shards, proxies), std::back_inserter(further));
   if (shards) std::ranges::move(diagnose_trust(*shards, proxies), std::back_inserter(further));
+  if (const std::optional<http::Problem> unit = diagnose_own_units(health)) {
+    further.push_back(*unit);
+    if (!shards) console.note(fmt::format("{}: {}\n  {}", unit->severity_name(), unit->what, unit->advice));
+  }
   for (http::Problem& problem : further) {
     if (problem.severity != Severity::kNote) health.state = std::max(health.state, Health::State::kDegraded);
     health.problems.push_back(std::move(problem));

@@ -499,6 +499,9 @@ class Diagnosis {
       add(Severity::kWarning, fmt::format("The archive is {} behind.", count_text(lag_s / 60, "minute", "minutes")),
           "The archive's volume is too slow for the write rate, or this node cannot reach the leader.");
     }
+    if (const std::string_view units = info_.text("archive_required_by"); !units.empty()) {
+      found_.push_back(archive_unit_problem("This node", units));
+    }
     if (const double lost = info_.number("archive_lost_files"); lost > 0) {
       add(Severity::kWarning, count_text(lost, "file", "files") + " of the archive became missing or corrupt.",
           "Check the archive's volume. redraft-admin verify lists the ranges that can still be restored.");
@@ -537,6 +540,14 @@ std::vector<Problem> diagnose(const History& history, History::Clock::time_point
                    .settled_index = history.settled_index(),
                    .sync_s = history.sync_s(),
                    .includes_others = true});
+}
+
+// A warning would change the exit status of `status`, for which the scripts of a rolling upgrade wait.
+Problem archive_unit_problem(std::string_view subject, std::string_view units) {
+  return {Problem::Severity::kNote,
+          fmt::format("{} cannot start while the archive's volume is missing, because {}.", subject, units),
+          "Remove the archive from RequiresMountsFor= and ReadWritePaths=, add ProtectSystem=full under [Service], and "
+          "run systemctl daemon-reload."};
 }
 
 }  // namespace redraft::http

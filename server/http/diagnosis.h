@@ -53,4 +53,7 @@ struct Observation {
 [[nodiscard]] std::vector<Problem> diagnose(const Observation& observation);
 [[nodiscard]] std::vector<Problem> diagnose(const History& history, History::Clock::time_point now);
 
+// `units` names the systemd units that make the start of a node depend on its archive.
+[[nodiscard]] Problem archive_unit_problem(std::string_view subject, std::string_view units);
+
 }  // namespace redraft::http

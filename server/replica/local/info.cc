@@ -187,6 +187,7 @@ void Info::archive() {
   const ArchiveView& archive = view_.archive;
   field("archive_status", !archive.error.empty() ? "err" : archive.starting ? "starting" : "ok");
   if (!archive.error.empty()) field("archive_trouble", plain_text(archive.error));
+  if (!archive.required_by.empty()) field("archive_required_by", plain_text(archive.required_by));
   number("archive_behind_bytes", archive.behind_bytes);
   number("archive_files", archive.files);
   number("archive_lost_segments", archive.lost_segments);

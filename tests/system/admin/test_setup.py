@@ -42,7 +42,7 @@ class Init(unittest.TestCase):
         for words, status in ((("127.0.0.9",), 1), (("127.0.0.9", "127.0.0.2", "--meet", "::1"), 1),
                               (("127.0.0.9", "--join", "127.0.0.9"), 64), (("localhost", "LOCALHOST"), 64),
                               (("::1", "[::1]:8379"), 64), (("127.0.0.9:17001", "127.0.0.9:7001"), 64),
-                              (("127.0.0.9", "--archive-dir", "/mnt/%d"), 64),
+                              (("127.0.0.9", "--archive-dir", "mnt/backup"), 64),
                               (("127.0.0.9", "127.0.0.9", "--meet", "127.0.0.2"), 64), (("../up",), 64),
                               (("127.0.0.9:60000",), 64), (("proxy", "--join", "127.0.0.2"), 1)):
             self.assertEqual(run("init", *words, "--dir", self.setup)[0], status, words)
@@ -139,3 +139,66 @@ class AsPrinted(unittest.TestCase):
             chown root:root 10.0.0.1/etc/redraft/tls/node.key
             if check; then exit 1; fi""")
         self.assertRegex(output, r"(?s)is valid.*node.key.*as the user redraft")
+
+    # Defines `node HOST COMMAND...`, which runs the command with the folder `disk` mounted at /mnt/backup.
+    SHARED_DISK = """
+        node() { ssh $1 sh -ec "mount --bind $PWD/disk /mnt/backup; ${*:2}"; }
+        archives() {
+          for _ in {1..300}; do [ $(find disk -name newest | wc -l) = $1 ] && return || sleep 0.2; done
+          false
+        }
+        mkdir -p disk 10.0.0.{1,2,3}/mnt/backup
+        """
+
+    def test_nodes_with_different_user_ids_share_the_archive(self):
+        for mount in ("true", "mount -t ramfs none disk"):  # ramfs has no ACLs
+            with self.subTest(mount):
+                self.setUp()
+                self.paste(f"""{self.SHARED_DISK}
+                    {mount}
+                    chown 4000:4000 disk && chmod 750 disk
+                    sed -i s/{SERVICE_ID}/4343/g 10.0.0.2/etc/{{passwd,group}}
+                    chown 4343 10.0.0.2/var/*/redraft
+                    redraft-admin init 10.0.0.1 10.0.0.2 --archive-dir /mnt/backup
+                    for host in 10.0.0.1 10.0.0.2; do node $host redraft-admin install $PWD/redraft-setup/$host; done
+                    redraft-setup/admin bootstrap
+                    archives 2
+                    [ $(stat -c %u:%g disk) = 4000:4000 ]
+                    if grep -r /mnt 10.0.0.1/etc/systemd; then exit 1; fi
+                    redraft-admin verify disk""")
+
+    def test_a_node_starts_without_the_volume_and_archives_once_it_is_mounted(self):
+        output = self.paste(f"""{self.SHARED_DISK}
+            echo 'backup:/redraft /mnt/backup nfs nofail 0 0' >10.0.0.1/etc/fstab
+            chmod 777 disk 10.0.0.1/mnt/backup
+            redraft-admin init 10.0.0.1 --archive-dir /mnt/backup
+            ssh 10.0.0.1 sh -ec "redraft-admin install $PWD/redraft-setup/10.0.0.1
+              redraft-setup/admin bootstrap
+              redraft-setup/cli SET key value | grep -x OK
+              for _ in \\$(seq 300); do redraft-setup/admin status | grep 'is not mounted' && break || sleep 0.2; done
+              mount --bind $PWD/disk /mnt/backup"
+            archives 1
+            [ -z "$(ls 10.0.0.1/mnt/backup)" ]""")
+        self.assertRegex(output, r"(?s)unable to archive: the volume /mnt/backup is not mounted.*archive is failing")
+
+    def test_status_names_a_unit_that_needs_the_archive(self):
+        output = self.paste("""
+            redraft-admin init 10.0.0.1 --archive-dir /mnt/backup/redraft
+            install() { ssh 10.0.0.1 redraft-admin install $PWD/redraft-setup/10.0.0.1 $1; }
+            status() { ssh 10.0.0.1 redraft-setup/admin status 2>&1; }
+            install --no-start
+            cd 10.0.0.1/etc/systemd/system/redraft-server.service.d
+            printf '[Unit]\\nRequiresMountsFor="/mnt/backup/redraft"\\n' >archive.conf
+            printf '[Unit]\\nRequiresMountsFor=/var/lib/redraft\\n' >override.conf
+            printf '[Service]\\nReadWritePaths=/mnt/backup\\n' >>override.conf
+            cd - >/dev/null
+            status || true
+            echo then
+            install
+            redraft-setup/admin bootstrap
+            redraft-setup/admin status || true""")
+        down, running = output.split("\nthen\n")
+        self.assertIn('redraft-server.service.d/archive.conf has RequiresMountsFor="/mnt/backup/redraft"', down)
+        self.assertNotIn("archive.conf", running)
+        for text in (down, running):
+            self.assertIn("override.conf has ReadWritePaths=/mnt/backup", text)

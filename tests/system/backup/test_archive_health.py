@@ -202,14 +202,14 @@ class Tools(unittest.TestCase):
         target = self.folder / "read-only"
         environment = {"LD_PRELOAD": str(BUILD / "libfailing_calls.so"), "FAILING_DIRECTORY": str(target),
                        "FAILING_CALL": f"mkdir . 1 {errno.EROFS}"}
-        advice = f"'systemctl edit redraft-server' and add a drop-in with 'ReadWritePaths={target}'"
+        advice = "'systemctl edit redraft-server' and add a drop-in with "
         with Cluster(1, options=("--archive-dir", target), environments=[environment]) as cluster:
-            wait_for(lambda: advice in cluster.nodes[0].log_tail(), "advice about archive-dir")
+            wait_for(lambda: advice + "'ProtectSystem=full'" in cluster.nodes[0].log_tail(), "advice about archive-dir")
             wait_for(lambda: archive_info(cluster.nodes[0])["archive_status"] == "ok", "a retry")
         environment["FAILING_CALL"] = f"create ./lock 1 {errno.EROFS}"
         refused = subprocess.run([SERVER, "--port", str(free_ports(1)[0]), "--bind", "127.0.0.1", "--dir", target],
                                  env={**os.environ, **environment}, capture_output=True, text=True, timeout=60)
-        self.assertIn(advice, refused.stdout + refused.stderr)
+        self.assertIn(f"{advice}'ReadWritePaths={target}'", refused.stdout + refused.stderr)
 
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed")
     def test_the_alerts_fire(self):

@@ -49,7 +49,7 @@ class DeployPage(unittest.TestCase):
                 self.paste(machine, recipe("install -d"))
         first = self.cluster.nodes[0]
         drop_in, = first.root.glob("etc/systemd/**/*.conf")
-        self.assertIn(f"ReadWritePaths={first.root}/mnt/backup", drop_in.read_text())
+        self.assertIn("ProtectSystem=full", drop_in.read_text())
         self.paste(first, recipe("10.0.2.1:6379" if shards > 1 else "redraft-admin bootstrap --nodes 10.0.0.1:6379"))
 
     def check(self):

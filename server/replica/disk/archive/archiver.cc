@@ -28,6 +28,7 @@ Archiver::Archiver(FileSystem& node_files, FileSystem& archive_files, ArchiveFee
       warn_(std::move(warn)),
       folder_(archive_files, options_.interval_us / 1000, [this] { return progress(); }) {
   view_.enabled = true;
+  if (options_.required_by) view_.required_by = options_.required_by();
   view_.interval_s = options_.interval_us / 1'000'000;
   feed_.publish(view_, {}, std::nullopt);
 }
@@ -46,7 +47,7 @@ void Archiver::step(std::uint64_t now_us) {
   if (!problem || problem->has_value()) retry_us_ = now_us + kArchiveRetry_us;
   if (stopping_) return;
   if (problem) return report(*problem);
-  report(Problem{.reason = explain_write_access(problem.error(), options_.archive).message, .failed = true});
+  report(Problem{.reason = explain_archive_access(problem.error()).message, .failed = true});
 }
 
 void Archiver::force_pass(std::uint64_t now_us) {
@@ -66,6 +67,7 @@ bool Archiver::pass_is_due(const Snapshots& snapshots) const {
 }
 
 Result<std::optional<Archiver::Problem>> Archiver::pass(const Snapshots& snapshots) {
+  if (Status mounted = options_.check_volume ? options_.check_volume() : Done{}; !mounted) return mounted.error();
   if (Status surveyed = survey(); !surveyed) return surveyed.error();
   next_interval_us_ = now_us_ + options_.interval_us;
   if (Status copied = copy_all(snapshots); !copied) return copied.error();
@@ -331,6 +333,7 @@ void Archiver::report(const std::optional<Problem>& problem) {
   view_.error = problem ? problem->reason : "";
   view_.starting = !problem && !healthy;
   view_.files = folder_.files_written();
+  if (options_.required_by) view_.required_by = options_.required_by();
   std::optional<ArchiveFeed::SnapshotRequest> request;
   if (problem && problem->snapshot_index != 0) request = {raft::LogIndex{problem->snapshot_index}, now_us_};
   report_losses();

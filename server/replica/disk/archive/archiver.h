@@ -27,6 +27,9 @@ class Archiver {
     std::string archive;            // archive-dir
     std::uint64_t interval_us = 0;  // the longest time between two passes
     std::uint64_t keep_ms = 0;      // retention; 0 keeps everything
+    // If set, this is called before each pass, and an error keeps the pass from writing anything.
+    std::function<Status()> check_volume = {};
+    std::function<std::string()> required_by = {};  // for ArchiveView
   };
   using Warn = std::function<void(const std::string&)>;
   // The file systems and `feed` must outlive the archiver. `warn` receives warnings for the server log.
