@@ -76,7 +76,9 @@ Status DirectoryStamp::examine(const wal::Identity& identity) {
   if (!is_overwritten) return is_overwritten.error();
   is_copy_ = !record || !record->describes(*stamp) || identity.boot < record->boot || *is_overwritten;
   if (!is_copy_) return Done{};
-  return write_stamp(files_, path(), {.incarnation = identity.incarnation, .boot = kBootOfCopy});
+  // A node must start on a full disk. Even without this write, the next start recognizes most copies again.
+  const Status noted = write_stamp(files_, path(), {.incarnation = identity.incarnation, .boot = kBootOfCopy});
+  return noted || noted.error().code == ErrorCode::kNoSpace ? Status(Done{}) : noted;
 }
 
 // rsync skips the stamp if the copy is from the node's last run, but sets back the modification time of each segment
