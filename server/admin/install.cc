@@ -75,9 +75,12 @@ Status place_file(const std::string& path, const std::string& text, const Servic
 
 Status allow_archive(const MachineFiles& files) {
   const std::string drop_ins = fmt::format("{}/{}.service.d", net::kUnitDirectory, files.unit());
-  const Status made = posix_file_system()->make_directories(drop_ins);
-  const std::string path = fmt::format("{}/{}", drop_ins, net::kArchiveDropIn);
-  return made ? place_file(path, net::kArchiveDropInText, ServiceUser{}, 0644) : made;
+  std::error_code error;
+  std::filesystem::create_directories(drop_ins, error);
+  // The node reads its drop-ins, to report one that requires the archive.
+  if (!error) std::filesystem::permissions(drop_ins, std::filesystem::perms{0755}, error);
+  if (error) return refusal(fmt::format("Cannot create {}: {}", drop_ins, error.message()));
+  return place_file(fmt::format("{}/{}", drop_ins, net::kArchiveDropIn), net::kArchiveDropInText, ServiceUser{}, 0644);
 }
 
 // The node needs no archive, so a failure here is only a warning.

@@ -546,8 +546,8 @@ std::vector<Problem> diagnose(const History& history, History::Clock::time_point
 Problem archive_unit_problem(std::string_view subject, std::string_view units) {
   return {Problem::Severity::kNote,
           fmt::format("{} cannot start while the archive's volume is missing, because {}.", subject, units),
-          "Remove the archive from RequiresMountsFor= and ReadWritePaths=, add ProtectSystem=full under [Service], and "
-          "run systemctl daemon-reload."};
+          "Repeat redraft-admin install on that machine. In a unit of your own, remove the archive from "
+          "RequiresMountsFor= and ReadWritePaths=, and add ProtectSystem=full under [Service]."};
 }
 
 }  // namespace redraft::http

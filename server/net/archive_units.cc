@@ -1,6 +1,7 @@
 #include "server/net/archive_units.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -18,6 +19,11 @@ namespace {
 std::set<std::filesystem::path> entries_of(const std::filesystem::path& directory) {
   std::error_code unreadable;
   return {std::filesystem::directory_iterator(directory, unreadable), std::filesystem::directory_iterator()};
+}
+
+// The `install` of release 0.6.0 made a directory for its drop-in that only root can read, and later ones open it up.
+bool is_from_earlier_install(const std::filesystem::path& unit) {
+  return unit.filename() == "redraft-server.service.d" && access(unit.c_str(), R_OK) != 0;
 }
 
 // Returns the first line that the start of the service depends on and that names the archive, or an empty string.
@@ -49,6 +55,10 @@ std::string units_requiring_archive(const NodeDirectories& node) {
   std::vector<std::string> findings;
   for (const std::filesystem::path& unit : entries_of(kUnitDirectory)) {
     if (!unit.filename().string().starts_with("redraft")) continue;
+    if (!node.archive.empty() && is_from_earlier_install(unit)) {
+      findings.push_back(fmt::format("{} has RequiresMountsFor= if redraft-admin install of release 0.6.0 wrote it",
+                                     (unit / kArchiveDropIn).string()));
+    }
     for (const std::filesystem::path& file : unit.extension() == ".d" ? entries_of(unit) : std::set{unit}) {
       if (file.extension() != ".service" && file.extension() != ".conf") continue;
       const std::string line = line_requiring_archive(file, node);

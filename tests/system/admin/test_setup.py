@@ -196,8 +196,13 @@ class AsPrinted(unittest.TestCase):
             echo then
             install
             redraft-setup/admin bootstrap
-            redraft-setup/admin status || true""")
-        down, running = output.split("\nthen\n")
+            redraft-setup/admin status
+            echo then
+            chmod 750 10.0.0.1/etc/systemd/system/redraft-server.service.d  # as release 0.6.0 has made it
+            redraft-setup/cli BGSAVE  # the archiver looks at the units after each pass
+            for _ in {1..300}; do redraft-setup/admin status | grep archive.conf && break || sleep 0.2; done""")
+        down, running, unreadable = output.split("\nthen\n")
+        self.assertIn("Node 1 cannot start while the archive's volume is missing", unreadable)
         self.assertIn('redraft-server.service.d/archive.conf has RequiresMountsFor="/mnt/backup/redraft"', down)
         self.assertNotIn("archive.conf", running)
         for text in (down, running):
