@@ -155,9 +155,10 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
   if (const auto names = redraft::replica::CommandNames::of(settings.values().renamed_commands); !names.ok()) {
     return refuse(names.error(), ExitStatus::kConfiguration);
   }
-  const std::string bootstrap_refusal = redraft::net::explain_redis_files(*files, settings);
-  if (!bootstrap_refusal.empty() && redraft::net::would_bootstrap_at_once(*files, settings)) {
-    return refuse(redraft::invalid_input(bootstrap_refusal), ExitStatus::kConfiguration);
+  const Result<std::string> bootstrap_refusal = redraft::net::explain_redis_files(*files, settings);
+  if (bootstrap_refusal.ok() && !bootstrap_refusal->empty() &&
+      redraft::net::would_bootstrap_at_once(*files, settings)) {
+    return refuse(redraft::invalid_input(*bootstrap_refusal), ExitStatus::kConfiguration);
   }
   if (const auto status = redraft::net::begin_process(settings)) return static_cast<int>(*status);
   say::notice("redraft {} (commit {}, compatible with Redis {}), pid {}, is starting",
@@ -190,11 +191,15 @@ int serve(redraft::replica::Settings& settings, const std::vector<std::string>& 
       .replay_memory_max =
           std::min(settings.values().client_memory_max, redraft::net::read_process_view().usable_memory_bytes / 256),
       .start_job = redraft::net::ThreadJob::start,
-      .bootstrap_refusal = bootstrap_refusal};
+      .bootstrap_refusal = bootstrap_refusal.ok() ? *bootstrap_refusal : ""};
   auto storage = redraft::replica::Storage::open(*files, settings.values().dir, options);
   if (!storage.ok()) {
     return refuse(redraft::replica::explain_write_access(storage.error(), settings.values().dir),
                   redraft::net::status_of_start(storage.error()));
+  }
+  // This failure is reported only now, because Storage explains better why a directory cannot be used at all.
+  if (!bootstrap_refusal.ok()) {
+    return refuse(bootstrap_refusal.error(), redraft::net::status_of_start(bootstrap_refusal.error()));
   }
   redraft::net::ApplyRecordFile apply_record(settings.values().dir);
   const redraft::net::CrashReporter crash_reporter(settings.values().log_file, &apply_record);

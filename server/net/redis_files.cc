@@ -9,8 +9,10 @@
 
 namespace redraft::net {
 
-std::string explain_redis_files(FileSystem& files, const replica::Settings& settings) {
+Result<std::string> explain_redis_files(FileSystem& files, const replica::Settings& settings) {
   const std::string& directory = settings.values().dir;
+  const Result<std::vector<std::string>> present = files.list(directory);
+  if (!present) return present.error();
   // The default names count too, because the node's configuration need not be the one that Redis had.
   const std::vector<std::string> names{*settings.find("appenddirname"),  "appendonlydir",
                                        *settings.find("appendfilename"), "appendonly.aof",
@@ -18,9 +20,9 @@ std::string explain_redis_files(FileSystem& files, const replica::Settings& sett
   std::vector<std::string> paths;
   for (const std::string& name : names) {
     const std::string path = directory + "/" + name;
-    if (!name.empty() && !std::ranges::contains(paths, path) && files.exists(path)) paths.push_back(path);
+    if (std::ranges::contains(*present, name) && !std::ranges::contains(paths, path)) paths.push_back(path);
   }
-  if (paths.empty()) return {};
+  if (paths.empty()) return std::string();
   return plain_text(fmt::format(
       "The data directory has Redis data, which redraft does not load at startup, so this node does not bootstrap an "
       "empty cluster there. Start the node with another dir, or move the files out of this one. When the cluster "

@@ -11,7 +11,7 @@
 namespace redraft::net {
 
 // Returns why no cluster may begin in `dir` and how to import the files, or an empty string if there are none.
-[[nodiscard]] std::string explain_redis_files(FileSystem& files, const replica::Settings& settings);
+[[nodiscard]] Result<std::string> explain_redis_files(FileSystem& files, const replica::Settings& settings);
 // Returns true if `dir` has no node's data, and the settings give the node no cluster to join or to wait for.
 [[nodiscard]] bool would_bootstrap_at_once(FileSystem& files, const replica::Settings& settings);
 
