@@ -5,6 +5,7 @@
 #include "server/json/parse.h"
 
 #include "server/store/json.h"
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 #include "server/store/value_types.h"
 

@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "server/store/record_splitter.h"
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 
 namespace redraft::store {

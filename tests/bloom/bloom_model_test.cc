@@ -13,6 +13,7 @@
 
 #include "server/commands/shards/key_transfer.h"
 #include "server/store/bloom.h"
+#include "server/store/restorer.h"
 #include "server/store/snapshot_key_reader.h"
 #include "tests/bloom/test_node.h"
 

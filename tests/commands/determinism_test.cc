@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "server/commands/watch.h"
+#include "server/store/restorer.h"
 #include "tests/commands/script_runner.h"
 
 // The same entries leave the same state and the same replies on a node that applied them all and on one that was

@@ -14,6 +14,7 @@
 
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/memory/transient_memory.h"
+#include "server/store/restorer.h"
 #include "tests/commands/script_runner.h"
 
 namespace redraft::commands {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/commands/scripts.h"
+#include "server/store/restorer.h"
 #include "tests/generator/checked_node.h"
 
 namespace redraft::generator {

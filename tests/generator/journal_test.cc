@@ -12,6 +12,7 @@
 
 #include "server/commands/scripts.h"
 #include "server/replica/state/undo_log.h"
+#include "server/store/restorer.h"
 #include "tests/generator/generator.h"
 #include "tests/generator/invariants.h"
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/store/restorer.h"
 #include "tests/generator/checked_node.h"
 #include "tests/generator/redis_mirror.h"
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 
+#include "server/store/restorer.h"
 #include "tests/json/test_node.h"
 
 // Random commands with random paths run on the store and on a plain tree, while snapshots are taken.

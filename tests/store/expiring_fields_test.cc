@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 #include "tests/store/draw.h"
 

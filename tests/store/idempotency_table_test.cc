@@ -5,6 +5,7 @@
 #include <string>
 
 #include "server/store/part.h"
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 
 namespace redraft::store {

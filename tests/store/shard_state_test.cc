@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/random.h"
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 
 namespace redraft::store {

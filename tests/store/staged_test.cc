@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "server/store/restorer.h"
 #include "server/store/store.h"
 
 namespace redraft::store {

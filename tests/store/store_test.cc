@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/store/body_hash.h"
+#include "server/store/restorer.h"
 #include "tests/store/draw.h"
 #include "tests/store/no_breath.h"
 

@@ -7,6 +7,7 @@
 #include "server/replica/disk/graph_files.h"
 #include "server/replica/disk/skipped_command_file.h"
 #include "server/replica/state/entry_payload.h"
+#include "server/store/restorer.h"
 #include "snapshot/snapshot_directory.h"
 
 namespace redraft::replica {

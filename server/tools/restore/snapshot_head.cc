@@ -6,6 +6,7 @@
 
 #include "server/replica/disk/snapshot_files.h"
 #include "server/store/record_splitter.h"
+#include "server/store/restorer.h"
 
 namespace redraft::tools {
 

@@ -11,6 +11,7 @@
 #include "server/replica/disk/archive/legacy_archive.h"
 #include "server/replica/state/entry_payload.h"
 #include "server/replica/state/skipped_commands.h"
+#include "server/store/restorer.h"
 #include "snapshot/codec.h"
 
 namespace redraft::replica {
