@@ -17,8 +17,8 @@ struct RestorableRange {
 // The state of this node's archive of the log and snapshots (archive-dir), for INFO.
 struct ArchiveView {
   bool enabled = false;
-  bool starting = true;  // the archive has not been compared with the log yet
-  std::string error;     // why the node's newest state cannot be archived or restored; empty if it can
+  bool starting = true;     // the archive has not been compared with the log yet
+  std::string error;        // why the node's newest state cannot be archived or restored; empty if it can
   std::string required_by;  // the systemd units that do not start the node without the archive's volume
   std::string folder;
   std::uint64_t timeline = 0;

@@ -46,8 +46,8 @@ void World::put_back_present_copy() {
   });
 }
 
-// Replaces any node's directory by a copy that the node recognizes, whoever leads and whatever else has failed. Only one
-// node runs on a copy at a time, so no acknowledged write may be lost.
+// Replaces any node's directory by a copy that the node recognizes, whoever leads and whatever else has failed. Only
+// one node runs on a copy at a time, so no acknowledged write may be lost.
 void World::put_back_recognized_copy() {
   Node& node = any_node();
   const auto counts = [](const auto& one) {
