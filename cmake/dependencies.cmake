@@ -16,6 +16,7 @@ pkg_check_modules(hiredis REQUIRED IMPORTED_TARGET hiredis)
 set_property(TARGET PkgConfig::hiredis PROPERTY INTERFACE_COMPILE_OPTIONS "")
 pkg_check_modules(libmicrohttpd REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash>=0.8.0)  # earlier versions compute another XXH3
+pkg_check_modules(libacl REQUIRED IMPORTED_TARGET libacl)
 pkg_check_modules(lz4 REQUIRED IMPORTED_TARGET liblz4)
 find_library(ISAL_LIBRARY isal REQUIRED)
 find_library(RE2_LIBRARY re2 REQUIRED)

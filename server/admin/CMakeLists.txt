@@ -5,7 +5,7 @@ add_library(admin
   import.cc init.cc install.cc log_search.cc machine_files.cc members.cc migration.cc named_nodes.cc proxies.cc
   rebalance.cc recover.cc report.cc restore_cluster.cc secrets.cc service_user.cc shard_check.cc shard_commands.cc
   shard_restore.cc shards.cc status.cc trust.cc upgrade.cc)
-target_link_libraries(admin PUBLIC admin_tools version PRIVATE OpenSSL::Crypto)
+target_link_libraries(admin PUBLIC admin_tools version PRIVATE OpenSSL::Crypto PkgConfig::libacl)
 
 add_executable(redraft-admin main.cc)
 target_link_libraries(redraft-admin PRIVATE admin CLI11::CLI11)

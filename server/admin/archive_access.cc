@@ -1,24 +1,19 @@
 #include "server/admin/archive_access.h"
 
+#include <acl/libacl.h>
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <linux/limits.h>
-#include <linux/posix_acl.h>
-#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <future>
-#include <map>
+#include <memory>
 #include <thread>
 
-#include "base/little_endian.h"
 #include "base/unique_fd.h"
 #include "server/net/mounts.h"
 
@@ -26,12 +21,6 @@ namespace redraft::admin {
 namespace {
 
 constexpr std::chrono::seconds kVolumePatience{5};
-constexpr const char* kAclAttribute = "system.posix_acl_access";
-constexpr std::uint16_t kAllPermissions = ACL_READ | ACL_WRITE | ACL_EXECUTE;
-constexpr auto kNoAclId = static_cast<std::uint32_t>(ACL_UNDEFINED_ID);
-
-// The permissions by tag and id, which is also the order that the kernel requires.
-using Acl = std::map<std::pair<std::uint16_t, std::uint32_t>, std::uint16_t>;
 
 Error volume_failure(std::string_view action, const std::string& path) {
   return {ErrorCode::kIo, fmt::format("cannot {} {}: {}", action, path, std::strerror(errno))};
@@ -44,40 +33,19 @@ bool mode_admits(const struct stat& directory, const ServiceUser& service) {
   return (directory.st_mode & needed) == needed;
 }
 
-// A directory without an ACL has the one that its mode stands for.
-Acl read_acl(int directory, mode_t mode) {
-  Acl acl{{{ACL_USER_OBJ, kNoAclId}, (mode >> 6) & kAllPermissions},
-          {{ACL_GROUP_OBJ, kNoAclId}, (mode >> 3) & kAllPermissions},
-          {{ACL_OTHER, kNoAclId}, mode & kAllPermissions}};
-  std::string bytes(XATTR_SIZE_MAX, '\0');
-  bytes.resize(
-      static_cast<std::size_t>(std::max<ssize_t>(0, fgetxattr(directory, kAclAttribute, bytes.data(), bytes.size()))));
-  for (std::size_t at = sizeof(posix_acl_xattr_header); at < bytes.size(); at += sizeof(posix_acl_xattr_entry)) {
-    const char* const entry = bytes.data() + at;
-    acl[{load_little<std::uint16_t>(entry), load_little<std::uint32_t>(entry + 4)}] =
-        load_little<std::uint16_t>(entry + 2);
-  }
-  return acl;
-}
-
-// Returns false, with errno set, if the ACL cannot be stored.
+// Returns false if the file system has no ACLs, or if the user's entry would widen a mask that limits other users.
 bool add_to_acl(int directory, mode_t mode, uid_t user) {
-  Acl acl = read_acl(directory, mode);
-  // The mask must permit everything for the new entry, so the other entries take over its present limit.
-  std::uint16_t& mask = acl.try_emplace({ACL_MASK, kNoAclId}, kAllPermissions).first->second;
-  for (auto& [who, permissions] : acl) {
-    if (who.first == ACL_USER || who.first == ACL_GROUP_OBJ || who.first == ACL_GROUP) permissions &= mask;
-  }
-  mask = kAllPermissions;
-  acl[{ACL_USER, user}] = kAllPermissions;
-  std::string bytes;
-  append_little<std::uint32_t>(bytes, POSIX_ACL_XATTR_VERSION);
-  for (const auto& [who, permissions] : acl) {
-    append_little(bytes, who.first);
-    append_little(bytes, permissions);
-    append_little(bytes, who.second);
-  }
-  return fsetxattr(directory, kAclAttribute, bytes.data(), bytes.size(), 0) == 0;
+  using Acl = std::unique_ptr<std::remove_pointer_t<acl_t>, int (*)(void*)>;
+  const bool has_mask = acl_extended_fd(directory) > 0;
+  const Acl present(acl_get_fd(directory), acl_free);
+  if (present == nullptr || (has_mask && (mode & S_IRWXG) != S_IRWXG)) return false;
+  const std::unique_ptr<char, int (*)(void*)> text(acl_to_any_text(present.get(), nullptr, ',', TEXT_NUMERIC_IDS),
+                                                   acl_free);
+  if (text == nullptr) return false;
+  const std::string entry = fmt::format(",user:{}:rwx", user);
+  if (std::string_view(text.get()).contains(entry)) return true;
+  const Acl wider(acl_from_text((text.get() + entry + (has_mask ? "" : ",mask::rwx")).c_str()), acl_free);
+  return wider != nullptr && acl_valid(wider.get()) == 0 && acl_set_fd(directory, wider.get()) == 0;
 }
 
 // Other machines can write to the shared directory, so a symbolic link in it is never followed.
@@ -104,7 +72,7 @@ Result<ArchiveAccess> grant_now(const std::string& path, const ServiceUser& serv
     return volume_failure("open", path);
   ArchiveAccess access{.directory = path, .is_on_root_disk = status.st_dev == root.st_dev};
   // With an ACL, the mode's group bits are only the mask, so they do not show what the group may do.
-  const bool has_acl = fgetxattr(shared.get(), kAclAttribute, nullptr, 0) > 0;
+  const bool has_acl = acl_extended_fd(shared.get()) > 0;
   if (mode_admits(status, service) && (!has_acl || status.st_uid == service.user)) return access;
   if (add_to_acl(shared.get(), status.st_mode, service.user)) return access;
   const Result<std::string> own = give_subdirectory(shared.get(), path, status.st_mode, service);
