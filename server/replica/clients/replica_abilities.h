@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/commands/rdb/extras.h"
-#include "server/replica/disk/snapshot_dump.h"
+#include "server/replica/host.h"
 
 namespace redraft::replica {
 
