@@ -94,7 +94,7 @@ class Trust(unittest.TestCase):
             self.assertEqual(prove(connection, "WATCH", secret="of the nodes").value, b"WRONGNODE secret")
             self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
             self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
-            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 10)
+            self.assertEqual(len(connection.ask("CLIENT", "PROXIED", "VIEW")), 11)
             self.assertTrue(connection.call("CLIENT", "PROXIED", "MISMATCH", "a", "b", "c").is_error)
             self.assertRegex(connection.call("GET", "k").value, b"^NOAUTH")
 

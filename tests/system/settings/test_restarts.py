@@ -253,7 +253,7 @@ class Upgrade(Case):
         manual = (Path(__file__).parents[3] / "docs/operate/upgrade.md").read_text()
         example, = (line.strip() for line in manual.splitlines() if line.startswith("    ") and "feature-level" in line)
         for old, (_, level) in zip(self.servers, RELEASES.values()):
-            line = example.replace("1", str(level))
+            line = example.rstrip("0123456789") + str(level)
             cluster = self.cluster(lines=[line], server=old)
             node, = cluster.nodes
             node.stop()

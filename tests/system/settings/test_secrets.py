@@ -62,7 +62,9 @@ class Secrets(unittest.TestCase):
                 if in_multi:
                     for queued in (("MULTI",), ("INCR", "n"), words):
                         client.ask(*queued)
-                    answer = client.call("EXEC").value[1].value
+                    result = client.call("EXEC")
+                    self.assertEqual(result.is_error, words[0] == "MIGRATE", words)  # a refusal undoes the transaction
+                    answer = result.value if result.is_error else result.value[1].value
                 else:
                     answer = client.call(*words).value
                 self.assertTrue(answer.startswith(reply), (words, answer))
