@@ -289,8 +289,10 @@ void LeaderConnection::watch_election() {
   const bool knows_none = !known_leader() && !upstream_.node_is_busy;
   if (!proxied_.open()) {
     const bool was_refused = leader_ == nullptr && !dial_.in_flight() && !proxied_.awaits_router();
-    if ((knows_none || was_refused) && now_ms_ > leaderless_ms_ + protocol::kHalfClosedWait_ms)
-      proxied_.note_leaderless();
+    if (now_ms_ <= leaderless_ms_ + protocol::kHalfClosedWait_ms || proxied_.follows_transfer()) return;
+    if (knows_none || was_refused) proxied_.note_cut_off();
+    // The last leader of another shard stays known. If it was deposed, it holds the handshake, and may win again.
+    if (shard_ != kOwnShard && !proxied_.is_idle() && client_.has_ended()) client_.note_gave_up();
     return;
   }
   // A deposed leader holds the requests that it has, and would run them if it won again.

@@ -35,6 +35,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
     [[nodiscard]] virtual bool is_between_requests() const = 0;
     // Returns true if the client has closed or half-closed its connection.
     [[nodiscard]] virtual bool has_ended() const = 0;
+    // Keeps the client's waiting requests from running at the leader of a later term.
+    virtual void note_gave_up() = 0;
   };
 
   LeaderConnection(ShardId shard, const ClientOrigin& origin, Client& client, Upstream& upstream);

@@ -62,6 +62,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void close_now(const std::exception& error) override;
   [[nodiscard]] bool unread() const override;
   [[nodiscard]] bool has_ended() const override { return client_ended_; }
+  void note_gave_up() override { side().note_gave_up(); }
   [[nodiscard]] bool is_between_requests() const override {
     return router_ ? router_->is_between_requests() : own_.proxied().is_between_requests();
   }

@@ -176,10 +176,8 @@ class ProxiedConnection {
   void resume_replay();
   // Records that the link to the leader is failing.
   void note_cut_off();
-  // The same for an election that takes its time, unless it belongs to a planned transfer.
-  void note_leaderless() {
-    if (departure_ != Departure::kPlanned) note_cut_off();
-  }
+  // Returns true if this connection has left its leader because of a planned transfer.
+  [[nodiscard]] bool follows_transfer() const { return searching() && departure_ == Departure::kPlanned; }
 
   // ---- Several shards. A RequestRouter is then this object's client, and gets `outputs` instead of the output.
   struct Output {

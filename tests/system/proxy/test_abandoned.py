@@ -268,7 +268,7 @@ class PipelinesOfShortRequests(unittest.TestCase):
             self.assertEqual(sorted(admin.ask("KEYS", "*")), [name.encode() for name in waiting])
 
     def test_with_shards(self):
-        cluster = self.enterContext(Movable(2, 2, short_timeout=True, proxy=True))
+        cluster = self.enterContext(Movable(2, 2, ("--leaderless-wait", 60000), short_timeout=True, proxy=True))
         proxy = self.enterContext(StandaloneProxy(cluster.nodes))
         for position, group in enumerate(cluster.groups):
             key, node = cluster.new_key(position), cluster.leader(group)
