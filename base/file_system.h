@@ -39,7 +39,7 @@ class File {
 
 enum class OpenMode { kRead, kReadWrite, kCreateNew /* fails if the name exists */, kCreateOrTruncate };
 
-// What the file system records about a file. Times are nanoseconds since 1970.
+// The file system's record of a file. Times are nanoseconds since 1970.
 struct FileStatus {
   std::uint64_t inode = 0;     // 0 unless the file system is known to keep it from one mount to the next
   std::uint64_t birth_ns = 0;  // 0 if the file system does not record it

@@ -43,7 +43,7 @@ bool is_local(const struct statfs& volume) {
   return std::ranges::contains(kLocalTypes, static_cast<std::uint32_t>(volume.f_type));
 }
 
-// FUSE, SMB and overlay file systems may number their files anew at each mount.
+// FUSE, SMB and overlay file systems may renumber their files at each mount.
 bool keeps_inode_numbers(const std::string& path) {
   struct statfs volume {};
   if (::statfs(path.c_str(), &volume) != 0) return false;

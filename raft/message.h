@@ -49,7 +49,7 @@ struct AppendEntriesReply {
   LogIndex hint_index;      // if rejected: the largest index that can match, and its term (paper 5.3, end)
   Term hint_term;
   bool has_room = false;  // on the sender's disk, for new entries; not said by earlier versions
-  bool is_copy = false;   // the reason why the sender does not vouch is Restored::is_copy
+  bool is_copy = false;   // the sender does not count toward quorum because of Restored::is_copy
 };
 
 // Sent on receipt, when the AppendEntriesReply has to wait for the disk: leadership is acknowledged (a durable term),

@@ -9,7 +9,7 @@
 namespace redraft::commands {
 
 // A refusal is an error that redraft gives where Redis would run the command. A program that is right on Redis does not
-// expect it, so its script or transaction must not continue without the command. Whoever runs the command as part of a
+// expect it, so its script or transaction must not continue without the command. The code that runs the command in a
 // request calls `collect_refusal`, and undoes the request if there is one. In a log entry, every node must come to the
 // same refusal.
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-// What the systemd units of this machine's nodes say about the archive.
+// Finds the systemd units that make a node's start depend on its archive.
 
 namespace redraft::net {
 

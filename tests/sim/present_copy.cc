@@ -46,7 +46,7 @@ void World::put_back_present_copy() {
   });
 }
 
-// Replaces any node's directory by a copy that the node recognizes, whoever leads and whatever else has failed. Only
+// Replaces any node's directory by a copy that the node recognizes, with any leader and beside any other fault. Only
 // one node runs on a copy at a time, so no acknowledged write may be lost.
 void World::put_back_recognized_copy() {
   Node& node = any_node();

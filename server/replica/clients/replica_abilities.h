@@ -11,7 +11,7 @@
 
 namespace redraft::replica {
 
-// What a replica reveals about itself with REPLCONF (docs/internals/decisions/0016-effects.md).
+// The kind of server that a replica's REPLCONF reveals (docs/internals/decisions/0016-effects.md).
 enum class ReplicaKind : std::uint8_t {
   kUnknown,  // any Redis before 8.0, a later one with `repl-rdb-channel no`, or Valkey before 9
   kRedis8,
