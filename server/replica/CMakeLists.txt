@@ -59,7 +59,7 @@ add_library(group
   group/data_limit.cc group/memory_limiter.cc group/pieces.cc group/pipeline.cc group/proposing.cc group/read_marks.cc
   group/read_rounds.cc
   group/replicated_log.cc group/reservations.cc group/search_scans.cc group/snapshot_pace.cc group/snapshots.cc
-  group/start_over.cc group/ticket_key.cc
+  group/snapshots_transfer.cc group/start_over.cc group/ticket_key.cc
   group/poison/poison_reads.cc group/poison/poison_recovery.cc group/poison/skip_decisions.cc)
 target_link_libraries(group PUBLIC state disk peers metrics version PRIVATE fmt::fmt)
 

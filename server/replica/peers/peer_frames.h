@@ -16,7 +16,7 @@ enum FrameKind : char {
   kProof = 3,    // Handshake with the proof of the cluster secret
   kCluster = 4,  // to a member without cluster: the id of the one that it belongs to
   kMessage = 5,  // u32 length of the header, raft::encode's header, payloads
-  kBulk = 6,     // snapshots (snapshots.cc)
+  kBulk = 6,     // snapshots (snapshots_transfer.cc)
   kStatus = 7,
   kTransfer = 8,         // hand leadership to this node
   kForward = 9,          // propose this command
