@@ -168,7 +168,8 @@ void Server::signalled(int signal_number) {
   say::warning("Received {} scheduling shutdown...", signal_number == SIGINT ? "SIGINT" : "SIGTERM");
   replica_->terminate(static_cast<int>(ExitStatus::kClean));
   const std::string& flags = *settings_.find(signal_number == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
-  if (flags.find("now") == std::string::npos || flags.find("failover") != std::string::npos) return;
+  if (flags.contains("save") && !flags.contains("nosave") && replica_->save_before_exit()) return;
+  if (!flags.contains("now") || flags.contains("failover")) return;
   if (archive() != nullptr) archive()->skip_last_pass();
   stop(static_cast<int>(ExitStatus::kClean));
 }

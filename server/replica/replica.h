@@ -98,6 +98,8 @@ class Replica {
 
   // SIGTERM, SHUTDOWN: answer what is pending, hand leadership over, then Host::stop. Bounded in time.
   void terminate(int exit_status);
+  // Makes the shutdown that `terminate` has begun write the RDB file first. Returns false if there is no data to save.
+  [[nodiscard]] bool save_before_exit();
   // The last call before the destructor, which else frees key after key.
   [[nodiscard]] std::unique_ptr<store::Store> take_store();
 

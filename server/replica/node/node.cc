@@ -297,6 +297,19 @@ void Node::terminate(int exit_status) {
   transfer_leadership();
 }
 
+// Unlike Redis, the node exits even if the save fails: its data is on disk, and the last node of a cluster to stop has
+// no leader to confirm a save.
+bool Node::save_before_exit() {
+  if (phase_ != Phase::kStopping || stopped_ || diverged_) return false;
+  ++exit_saves_;
+  clients_.dump_file().save([this](const std::optional<Error>& error) {
+    --exit_saves_;
+    stopping_since_us_ = now_.monotonic_us;
+    if (error) host_.log(LogLevel::kWarning, "Exiting without a new RDB file: " + error->message);
+  });
+  return true;
+}
+
 void Node::steer_proxy() {
   if (phase_ == Phase::kStopping) return host_.set_proxy_mode(ProxyMode::kStopping);
   host_.set_proxy_mode(group_.drained() ? ProxyMode::kDrained : ProxyMode::kServing);
@@ -343,7 +356,7 @@ void Node::transfer_leadership() {
 // The node first transfers its leadership and lets its proxy finish, then closes the clients of the main port, and then
 // exits. The last fifth of shutdown-timeout is reserved for the main port.
 void Node::continue_shutdown() {
-  if (stopped_) return;
+  if (stopped_ || exit_saves_ != 0) return;
   const std::uint64_t limit_us = settings_.values().shutdown_limit_ms() * 1000;
   if (exit_by_us_ == 0) {
     transfer_leadership();

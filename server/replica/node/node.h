@@ -41,6 +41,7 @@ class Node final : public Peers::Listener {
   void end_turn();
   void disk_done(DiskDone done);
   void terminate(int exit_status);
+  [[nodiscard]] bool save_before_exit();
   // Handles SHUTDOWN. With `now`, the node does not wait for another node to become the leader. The session gets a
   // reply only if the shutdown is aborted.
   void shut_down(Session& session, bool now);
@@ -159,6 +160,7 @@ class Node final : public Peers::Listener {
   // Set when the node begins to close its clients. The shutdown can then no longer be aborted.
   std::uint64_t exit_by_us_ = 0;
   int exit_status_ = 0;
+  std::uint32_t exit_saves_ = 0;              // the saves that the shutdown still waits for
   bool stopped_ = false;                      // the host was told to stop
   std::vector<std::uint64_t> shutting_down_;  // the sessions that sent SHUTDOWN
 };

@@ -94,6 +94,9 @@ void Replica::call_done(ServerCallDone done) {
 void Replica::terminate(int exit_status) {
   node_->terminate(exit_status);
 }
+bool Replica::save_before_exit() {
+  return node_->save_before_exit();
+}
 
 Phase Replica::phase() const {
   return node_->phase();

@@ -218,6 +218,17 @@ class Save(unittest.TestCase):
         wait_for(lambda: not node.alive, "exit", 60)
         self.assertTrue(marker in dump_of(node))
 
+    def test_a_signal_saves_if_its_directive_says_so(self):
+        options = ["--shutdown-on-sigterm", "save", "--shutdown-on-sigint", "save now"]
+        cluster = self.enterContext(Cluster(3, options, short_timeout=True))
+        self.leader, self.markers = self.enterContext(cluster.connect()), 0
+        marker, leader, (follower, last) = self.mark(), cluster.wait_leader(), cluster.followers()
+        for node, number in (follower, signal.SIGINT), (leader, signal.SIGTERM), (last, signal.SIGTERM):
+            node.signal(number)
+            self.assertEqual(node.process.wait(60), 0, node.log_tail())
+        self.assertTrue(marker in dump_of(follower) and marker in dump_of(leader))
+        self.assertIn("Exiting without a new RDB file: Cannot save", last.log_tail())
+
     def test_writes_during_a_save_count_as_unsaved(self):
         self.start(1, "--snapshot-log-entries", "100000")
         self.leader.ask("DEBUG", "POPULATE", 50_000)
