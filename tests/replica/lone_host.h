@@ -67,6 +67,7 @@ class LoneHost final : public Host {
       for (DiskDone& one : *done) replica_.disk_done(std::move(one));
     }
   }
+  std::vector<BulkRequest> take_bulk_requests() { return std::exchange(bulk_requests_, {}); }
   Session& connect(bool own_process = false) {
     ClientAddress address;
     address.peer = "127.0.0.1:1";
@@ -115,7 +116,7 @@ class LoneHost final : public Host {
   std::size_t unsent_bytes(LinkId) const override { return 0; }
   void close_link(LinkId) override {}
   void submit(DiskRequest request) override { requests_.push_back(std::move(request)); }
-  void submit(BulkRequest) override {}
+  void submit(BulkRequest request) override { bulk_requests_.push_back(std::move(request)); }
   std::uint64_t pumps = 0;
   void pump() override { ++pumps; }
   void wake_at(std::uint64_t monotonic_us) override { wake_us_ = monotonic_us; }
@@ -141,6 +142,7 @@ class LoneHost final : public Host {
   Time now_{.monotonic_us = 1'000'000, .wall_ms = 1'700'000'000'000};
   std::unique_ptr<Storage> storage_;
   std::vector<DiskRequest> requests_;
+  std::vector<BulkRequest> bulk_requests_;
   mutable std::uint64_t looks_ = 0;
   std::uint64_t wake_us_ = 0;
   Replica replica_;

@@ -39,7 +39,7 @@ enum SnapshotChunk : std::uint32_t { kStoreChunk = 1, kFragmentChunk = 2 };
 // One piece of work for the bulk thread: everything about snapshot files, none of it in the way of the log.
 struct BulkRequest {
   enum class Kind : std::uint8_t {
-    kCreate,       // begin our own snapshot: `metadata`
+    kCreate,       // begin our own snapshot: `metadata`. Here and in the next two, `node` numbers the attempt
     kChunk,        // one more chunk of it: `chunk_kind`, `bytes`
     kFinish,       // make it durable under its name
     kAbort,        // forget it

@@ -41,21 +41,21 @@ Status Snapshots::begin(Time now) {
   now_ = now;
   begun_us_ = now.monotonic_us;
   taking_ = Taking{};
+  ++attempt_;
   gathered_.clear();
   taking_->metadata = node_.present_state();
   node_.live_store().begin_walk([this] { submit_copies(); });
   pace_.begin(now.monotonic_us, node_.live_store().used_memory());
   BulkRequest create{.kind = BulkRequest::Kind::kCreate};
   create.metadata = file_metadata(taking_->metadata, node_.live_store().clock_ms(), node_.live_store().feature_level());
-  host_.submit(std::move(create));
+  submit_write(std::move(create));
   for (const auto& [origin, bytes] : node_.live_fragments().all()) {
     // A fragmented command can be larger than a chunk.
     for (std::size_t at = 0; at < bytes.size(); at += kPieceSize) {
       BulkRequest chunk{.kind = BulkRequest::Kind::kChunk};
       chunk.chunk_kind = kFragmentChunk;
       chunk.bytes = SharedBytes::copy_of(encode_fragment(origin, std::string_view(bytes).substr(at, kPieceSize)));
-      taking_->unwritten_bytes += chunk.bytes.size();
-      host_.submit(std::move(chunk));
+      submit_write(std::move(chunk));
       host_.pump();
       if (!taking_) return Done{};  // a disk error ended the snapshot meanwhile
     }
@@ -205,7 +205,7 @@ void Snapshots::walk(const Load& load) {
   if (!more || gathered_.size() >= kChunkSize) submit_gathered();
   if (more || !taking_) return;
   taking_->walked = true;
-  host_.submit(BulkRequest{.kind = BulkRequest::Kind::kFinish});
+  submit_write(BulkRequest{.kind = BulkRequest::Kind::kFinish});
 }
 
 // One command can make copies of any size, and so can one step of the iteration. Both wait for the disk.
@@ -233,8 +233,15 @@ void Snapshots::submit_gathered() {
   chunk.chunk_kind = kStoreChunk;
   chunk.bytes = SharedBytes::copy_of(gathered_);
   gathered_.clear();
-  taking_->unwritten_bytes += chunk.bytes.size();
-  host_.submit(std::move(chunk));
+  submit_write(std::move(chunk));
+}
+
+// The writes of a failed or dropped snapshot can complete after the next one has begun. Each names its attempt, so that
+// the next snapshot neither fails with their error nor counts as durable through their success.
+void Snapshots::submit_write(BulkRequest request) {
+  request.node = attempt_;
+  taking_->unwritten_bytes += request.bytes.size();
+  host_.submit(std::move(request));
 }
 
 // A snapshot may fail while a step of the iteration waits for the disk. That step finishes first.
@@ -270,8 +277,9 @@ void Snapshots::make_room() {
 }
 
 void Snapshots::took(BulkDone done) {
-  if (!taking_) return;
-  taking_->unwritten_bytes -= std::min(taking_->unwritten_bytes, done.size);
+  if (!taking_ || done.node != attempt_) return;
+  ensure(done.size <= taking_->unwritten_bytes, "each chunk of a snapshot completes once");
+  taking_->unwritten_bytes -= done.size;
   if (done.error) {
     host_.log(LogLevel::kWarning, fmt::format("Cannot save the snapshot, will retry: {}", done.error->message));
     if (!taking_->walked) end_walk();

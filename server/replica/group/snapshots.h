@@ -139,6 +139,7 @@ class Snapshots {
   void advise_larger_log();
   void walk(const Load& load);
   void submit_gathered();
+  void submit_write(BulkRequest request);
   void end_walk();
   void submit_copies();
   void keys_loaded(BulkDone done);
@@ -177,6 +178,7 @@ class Snapshots {
   bool is_in_walk_ = false;
   double first_share_ = 1;  // the first snapshot is due after this fraction of the usual interval
   std::optional<Taking> taking_;
+  std::uint64_t attempt_ = 0;                 // counts the snapshots that have begun
   std::string gathered_;                      // serialized data that does not fill a chunk yet
   std::size_t submitted_ = 0;                 // all bytes that have left gathered_
   SnapshotPace pace_;                         // of `taking_`
