@@ -10,6 +10,7 @@
 #include "server/commands/memory/nominal_size.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/rdb/module_values.h"
+#include "server/commands/rdb/skip.h"
 #include "server/commands/rdb/values.h"
 #include "server/commands/refusal.h"
 #include "server/commands/streams_kit.h"

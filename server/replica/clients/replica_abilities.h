@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/commands/rdb/extras.h"
-#include "server/replica/host.h"
+#include "server/replica/group/snapshots.h"
 
 namespace redraft::replica {
 

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "server/replica/disk/storage.h"
-#include "server/replica/group/replicated_log.h"
 
 namespace redraft::replica {
 namespace {

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/little_endian.h"
 #include "server/commands/feature_level.h"
+#include "server/replica/group/replicated_log.h"
 #include "server/replica/group/snapshots.h"
 
 namespace redraft::replica {
