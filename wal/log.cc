@@ -387,6 +387,15 @@ std::uint64_t Log::size_in_use() const {
   return size;
 }
 
+std::uint64_t Log::size_from(Sequence sequence) const {
+  std::uint64_t size = 0;
+  for (auto segment = segments_.rbegin(); segment != segments_.rend(); ++segment) {
+    size += (*segment)->header().size;
+    if ((*segment)->first() <= sequence) break;
+  }
+  return size;
+}
+
 Sequence Log::first_within(std::uint64_t bytes, Sequence until) const {
   auto segment = segments_.end();
   while (segment != segments_.begin() && until < (*std::prev(segment))->first()) --segment;

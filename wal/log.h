@@ -131,6 +131,8 @@ class Log {
   [[nodiscard]] std::uint64_t size_on_disk() const;
   // Without those that wait to be used again.
   [[nodiscard]] std::uint64_t size_in_use() const;
+  // Returns the size of the segments that `release_before(sequence)` would keep.
+  [[nodiscard]] std::uint64_t size_from(Sequence sequence) const;
   // The first record of the oldest segment from which on there are at most `bytes` in front of record `until`, which
   // need not be written yet; `until` itself if its own segment has more.
   [[nodiscard]] Sequence first_within(std::uint64_t bytes, Sequence until) const;

@@ -40,6 +40,7 @@ class LoneHost final : public Host {
     auto storage = Storage::open(files_, "/node", {.node = 1, .seed = 7});
     ensure(storage.ok(), "a fresh directory opens");
     storage_ = std::move(*storage);
+    storage_->set_bounds(log_bounds(settings_.values()));
     auto recovered = storage_->recover([](std::uint64_t, std::uint64_t) {});
     ensure(recovered.ok(), "a fresh directory is read");
     replica_.start(std::move(*recovered));

@@ -48,7 +48,7 @@ std::uint64_t LogBounds::segment_size_max() const {
 
 LogBounds log_bounds(const Values& values, std::uint64_t data_bytes) {
   const std::uint64_t bytes = std::max(values.snapshot_log_bytes + values.snapshot_tail_bytes, kSegments * kSegmentMin);
-  const std::uint64_t wanted = values.snapshot_log_bytes_is_set ? 0 : data_bytes / 2 * 11;
+  const std::uint64_t wanted = values.snapshot_log_bytes_is_set ? 0 : log_bytes_for(data_bytes);
   return {.bytes = bytes,
           .tail_bytes = values.snapshot_tail_bytes,
           .tail_entries = values.snapshot_tail_entries,

@@ -31,6 +31,11 @@ struct LogBounds {
   }
 };
 
+// Returns the size to which the log may grow by default beside `data_bytes` of data.
+[[nodiscard]] constexpr std::uint64_t log_bytes_for(std::uint64_t data_bytes) {
+  return data_bytes / 2 * 11;
+}
+
 // Unless `snapshot-log-bytes` is set, the log may grow until it takes four times `data_bytes` between two snapshots.
 // The cost of snapshots per write then does not depend on the size of the data (thesis 5.1.2). `data_bytes` is the size
 // in memory, because a snapshot of compressible data is small on disk but costs just as much CPU time.

@@ -28,11 +28,19 @@ Status LogRetention::note_snapshot(FileSystem& files, const std::string& directo
   return Done{};
 }
 
+wal::Sequence LogRetention::first_needed() const {
+  return places_.first_from(snapshot_ + 1).value_or(log_->next_sequence());
+}
+
+std::uint64_t LogRetention::needed_bytes() const {
+  return log_->size_from(first_needed()) + kSegmentsToCome * segment_size_;
+}
+
 // Returns the first log record worth keeping. Records from before the newest snapshot are useful to followers that were
 // down briefly or are catching up, and for recovering from the previous snapshot.
 wal::Sequence LogRetention::first_to_keep() const {
   const auto place = [this](raft::LogIndex index) { return places_.first_from(index).value_or(log_->next_sequence()); };
-  const wal::Sequence after_snapshot = place(snapshot_ + 1);
+  const wal::Sequence after_snapshot = first_needed();
   const raft::LogIndex tail{snapshot_.value - std::min(snapshot_.value, bounds_.tail_entries)};
   wal::Sequence keep = std::max(place(tail + 1), log_->first_within(bounds_.tail_bytes, after_snapshot));
   if (needed_from_.value != 0 && needed_from_ <= tail) keep = std::min(keep, place(needed_from_));
@@ -44,8 +52,7 @@ Status LogRetention::compact(bool free_space) {
   const bool scarce = free_space || reserve_.spent();
   const std::uint64_t usable = bounds().bytes - std::min(bounds().bytes, kSegmentsToCome * segment_size_);
   Status done = scarce ? Status(Done{}) : delete_before(first_to_keep(), 0);
-  const wal::Sequence needed = places_.first_from(snapshot_ + 1).value_or(log_->next_sequence());
-  if (done) done = delete_before(needed, scarce ? 0 : usable);
+  if (done) done = delete_before(first_needed(), scarce ? 0 : usable);
   const Status dropped = log_->drop_spares(scarce ? 0 : bounds().bytes);
   return done ? dropped : done;
 }

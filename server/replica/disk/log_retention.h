@@ -29,6 +29,8 @@ class LogRetention {
   [[nodiscard]] LogBounds bounds() const { return bounds_.grown_within(room_); }
   // Returns the size to which the disk let the log grow when the newest snapshot was noted.
   [[nodiscard]] std::uint64_t room() const { return room_; }
+  // Returns the size of the segments that only a newer snapshot can free, and of those that the next writes will add.
+  [[nodiscard]] std::uint64_t needed_bytes() const;
   // Supplies the opened log. Call it before any function that notes or compacts anything.
   void attach(wal::Log& log, std::uint64_t segment_size) {
     log_ = &log;
@@ -56,6 +58,7 @@ class LogRetention {
   [[nodiscard]] Status keep_within_bounds();
 
  private:
+  [[nodiscard]] wal::Sequence first_needed() const;
   [[nodiscard]] wal::Sequence first_to_keep() const;
   [[nodiscard]] wal::Sequence first_to_archive(bool free_space) const;
   [[nodiscard]] Status delete_before(wal::Sequence keep, std::uint64_t size_wanted);

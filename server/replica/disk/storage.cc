@@ -197,6 +197,7 @@ DiskDone Storage::report() {
   done.low_space = reported_low_space_ = reserve_.spent();
   done.log_bytes = log_->size_on_disk();
   done.log_room = retention_.room();
+  done.log_needed = retention_.needed_bytes();
   return done;
 }
 
@@ -214,6 +215,7 @@ Status Storage::finish(const DiskRequest& request, DiskDone& done) {
     // If compaction fails for lack of space, it is retried after the next snapshot.
     if (!released && released.error().code != ErrorCode::kNoSpace) return released;
     done.log_bytes = log_->size_on_disk();
+    done.log_needed = retention_.needed_bytes();
   }
   done.log_room = retention_.room();
   return Done{};

@@ -72,7 +72,8 @@ struct DiskDone {
   std::optional<raft::LogRead> load;
   std::vector<raft::Entry> loaded;  // empty: those entries are not there any more
   std::uint64_t log_bytes = 0;
-  std::uint64_t log_room = 0;  // for LogBounds::grown_within
+  std::uint64_t log_room = 0;    // for LogBounds::grown_within
+  std::uint64_t log_needed = 0;  // see LogRetention::needed_bytes
 };
 
 // What a start finds in the directory.

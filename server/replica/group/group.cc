@@ -61,8 +61,7 @@ void Group::restore(Recovered& recovered) {
   memory_.data_limit().note_applied(true);
   poison_.start(recovered.restored, recovered.diverged, now_);
   clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
-  snapshots_.start(snapshot.index, recovered.log_bytes);
-  snapshots_.set_log_room(recovered.log_room);
+  snapshots_.start(snapshot.index, recovered.log_bytes, recovered.log_room);
   check_.audit().start(now_.monotonic_us);
   // The repair of a copy is never abandoned, because a copy may lack more than the unsynced writes.
   const bool lost_only_unsynced = recovered.repair == Repair::kUnsynced && !recovered.restored.is_copy;
@@ -194,8 +193,7 @@ void Group::disk_done(DiskDone done) {
     return;
   }
   ++statistics_.syncs.total;
-  snapshots_.log_bytes = done.log_bytes;
-  snapshots_.set_log_room(done.log_room);
+  snapshots_.note_log(done);
   if (done.bootstrapped) return;
   if (done.repaired) {
     log_.report_repaired();
@@ -520,7 +518,8 @@ void Group::take_snapshots(bool hurry) {
   if (raft() == nullptr) return;
   const bool holds_memory =
       snapshots_.taking() && machine_memory_.known() && (snapshot_iteration_lags() || exceeds_data_limit());
-  snapshots_.turn(now_, {.served = statistics_.commands.total, .hurry = hurry || holds_memory || log_.disk_full()});
+  hurry = hurry || holds_memory || snapshots_.holds_writes(unapplied_bytes()) || log_.disk_full();
+  snapshots_.turn(now_, {.served = statistics_.commands.total, .hurry = hurry});
 }
 
 void Group::serve_archive() {

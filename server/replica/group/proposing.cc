@@ -71,7 +71,7 @@ bool Group::snapshot_iteration_lags() const {
 // of any size is admitted (pitfall B8). Uncommitted entries of earlier leaders count too, so Raft never refuses an
 // admitted batch because of its own limit.
 bool Group::room_for(std::size_t size) const {
-  if (snapshots_.taking() && snapshot_iteration_lags()) return false;
+  if (snapshots_.taking() && (snapshot_iteration_lags() || snapshots_.holds_writes(unapplied_bytes()))) return false;
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();
   const std::size_t uncommitted = std::max(pipeline_.in_flight_bytes(), raft_bytes);
   if (uncommitted == 0 && !pipeline_.any_full()) return true;

@@ -28,6 +28,8 @@ class SnapshotPace {
   [[nodiscard]] std::size_t allowance(const Moment& moment);
   // So many it took, which may be more: what changed meanwhile was copied by those who changed it.
   void took(std::size_t bytes);
+  // Returns about which fraction of the state was walked, from 0 to 1.
+  [[nodiscard]] double progress() const { return taken_ < state_bytes_ ? taken_ / state_bytes_ : 1; }
 
   // Of one turn at full speed, about a millisecond of work, and of one beside clients.
   static constexpr std::size_t kSlice = std::size_t{256} << 10;

@@ -20,6 +20,8 @@ constexpr std::uint64_t kRetryWithRoom_us = 1'000'000;
 // The default limit on entries grows by one for this many bytes of the interval. An entry of any size costs a disk
 // block when it is written, and memory at a restart.
 constexpr std::uint64_t kBytesPerEntry = 1024;
+// The iteration ends within this fraction of the interval's bytes. The rest is for writes while the file is synced.
+constexpr double kWalkShare = 0.75;
 // The log limit is too small if the data is this many times as large and two snapshots begin within kOften_us.
 constexpr std::uint64_t kDataPerLogMax = 4;
 constexpr std::uint64_t kOften_us = 300'000'000;
@@ -27,9 +29,31 @@ constexpr std::uint64_t kAdviceInterval_us = 3'600'000'000;
 
 }  // namespace
 
-void Snapshots::start(raft::LogIndex index, std::uint64_t bytes) {
+void Snapshots::start(raft::LogIndex index, std::uint64_t bytes, std::uint64_t log_room) {
   index_ = index;
-  log_bytes = bytes;
+  log_bytes = log_needed_ = bytes;
+  log_room_ = log_room;
+}
+
+void Snapshots::note_log(const DiskDone& done) {
+  log_bytes = done.log_bytes;
+  log_room_ = done.log_room;
+  log_needed_ = done.log_needed;
+  // The compaction after the previous snapshot may be reported after this one has begun.
+  if (taking_) taking_->log_needed = std::min(taking_->log_needed, log_needed_);
+}
+
+// Writes get half of the log's free space at once and the other half as the iteration advances, so that a slow snapshot
+// causes many short waits instead of a long one. Two cases exceed the limit, because writes would nearly stop
+// otherwise: a limit that is too low for the present data, and a snapshot that begins with a log that is already full.
+bool Snapshots::holds_writes(std::uint64_t in_flight_bytes) const {
+  if (!taking_) return false;
+  const std::uint64_t limit =
+      std::max(bounds_.grown_within(log_room_).bytes, log_bytes_for(node_.live_store().used_memory()));
+  const std::uint64_t space = std::max(limit - std::min(limit, taking_->log_needed), interval_bytes() / 2);
+  const std::uint64_t used = log_needed_ - taking_->log_needed + in_flight_bytes;
+  const double progress = taking_->walked ? 1 : pace_.progress();
+  return static_cast<double>(used) > static_cast<double>(space) * (1 + progress) / 2;
 }
 
 Status Snapshots::begin(Time now) {
@@ -39,7 +63,7 @@ Status Snapshots::begin(Time now) {
     return Error{ErrorCode::kInvalid, "OOM large requests in flight leave no memory for a snapshot"};
   now_ = now;
   begun_us_ = now.monotonic_us;
-  taking_ = Taking{};
+  taking_.emplace().log_needed = log_needed_;
   ++attempt_;
   gathered_.clear();
   taking_->metadata = node_.present_state();
@@ -180,7 +204,8 @@ void Snapshots::walk(const Load& load) {
       .now_us = now_.monotonic_us, .rate = settings_.values().snapshot_rate, .hurry = load.hurry};
   moment.working = std::exchange(served_, load.served) != load.served;
   moment.working = std::exchange(applied_, entries_since_) != entries_since_ || moment.working;
-  moment.log_share = log_share();
+  moment.log_share =
+      std::max(log_share(), static_cast<double>(bytes_since_) / static_cast<double>(interval_bytes()) / kWalkShare);
   const std::size_t allowed = pace_.allowance(moment);
   if (taking_->walked || taking_->unwritten_bytes > node_.machine_memory().buffer_bytes() / 4) return;
   store::Store& store = node_.live_store();

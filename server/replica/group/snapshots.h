@@ -19,6 +19,8 @@
 
 namespace redraft::replica {
 
+struct DiskDone;
+
 // The event loop's side of snapshots: it decides when to take one, iterates over the keyspace in slices, and transfers
 // snapshots to and from other nodes. SnapshotFiles reads and writes the files on the bulk thread (architecture,
 // section 5).
@@ -46,8 +48,11 @@ class Snapshots {
   Snapshots(Host& host, const Settings& settings, const Peers& peers, Node& node)
       : host_(host), settings_(settings), peers_(peers), node_(node) {}
 
-  void start(raft::LogIndex index, std::uint64_t log_bytes);
-  void set_log_room(std::uint64_t bytes) { log_room_ = bytes; }
+  void start(raft::LogIndex index, std::uint64_t log_bytes, std::uint64_t log_room);
+  // Takes the sizes of the log from a report of the disk thread.
+  void note_log(const DiskDone& done);
+  // Returns true while new writes must wait for the snapshot, so that the log stays within its limit.
+  [[nodiscard]] bool holds_writes(std::uint64_t in_flight_bytes) const;
   // The node's other work, for which SnapshotPace slows a snapshot down.
   struct Load {
     std::uint64_t served = 0;  // any counter that grows with client commands
@@ -117,6 +122,7 @@ class Snapshots {
     std::size_t unwritten_bytes = 0;
     std::uint64_t entries = 0;  // log entries since the previous snapshot; `bytes` is their size
     std::uint64_t bytes = 0;
+    std::uint64_t log_needed = 0;  // the lowest `log_needed_` since the start
   };
   struct Sending {
     raft::SnapshotMetadata metadata;
@@ -166,6 +172,7 @@ class Snapshots {
   raft::LogIndex index_;  // of the newest durable snapshot
   LogBounds bounds_;      // the bounds last submitted to the disk thread
   std::uint64_t log_room_ = 0;
+  std::uint64_t log_needed_ = 0;  // see LogRetention::needed_bytes
   std::uint64_t data_bytes_ = 0;  // the size of the data in memory just after the snapshot at `data_index_`
   raft::LogIndex data_index_;
   std::uint64_t entries_since_ = 0;
