@@ -7,6 +7,7 @@
 
 #include "server/commands/feature_level.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/local_replies.h"
 #include "server/replica/clients/administration.h"
 #include "server/replica/local/handlers.h"
 #include "server/replica/local/local.h"
@@ -132,7 +133,7 @@ void LocalCommands::call_handler(Session& session, const Command& command, Argum
 
 void LocalCommands::run_queued(Session* session, const Command& command, Arguments arguments, resp::Writer& reply) {
   if (command.id == CommandId::kUnwatch) return reply.ok();
-  if (session == nullptr && !runs_on_any_node(command.id)) return reply.null();
+  if (session == nullptr && !commands::runs_on_any_node(command.id)) return reply.null();
   if (session == nullptr) {
     Session stand_in(kNoSession, {});
     return call_handler(stand_in, command, arguments, reply, true);

@@ -29,12 +29,6 @@ class LocalCommands {
   // and the transaction would thus run only in part.
   [[nodiscard]] Result<std::vector<std::string>> cluster_change(Session& session, const commands::Command& command,
                                                                 Arguments arguments);
-  // Returns true for the node-local commands that every node runs when it applies their transaction, so that a stored
-  // reply has theirs.
-  [[nodiscard]] static bool runs_on_any_node(commands::CommandId id) {
-    using enum commands::CommandId;
-    return id == kPing || id == kEcho || id == kTime || id == kUnwatch;
-  }
 
  private:
   [[nodiscard]] bool may_follow_change(const Session& session, Arguments arguments) const;

@@ -8,6 +8,7 @@
 
 #include "base/planted.h"
 #include "resp/number.h"
+#include "server/commands/local_replies.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/read_meter.h"
 #include "server/commands/scripts.h"
@@ -196,9 +197,7 @@ bool Transactions::queue(Session& session, const Command& command, Arguments arg
   transaction.data = transaction.data || command.where != commands::Where::kLocal;
   transaction.local =
       transaction.local || (command.where == commands::Where::kLocal && command.id != CommandId::kSelect);
-  const bool needs_own_node = command.where == commands::Where::kLocal && change.empty() &&
-                              command.id != CommandId::kSelect && !LocalCommands::runs_on_any_node(command.id);
-  transaction.has_local_reply = transaction.has_local_reply || needs_own_node || commands::scans_index(command.id);
+  transaction.has_local_reply = transaction.has_local_reply || (change.empty() && commands::has_local_reply(command));
   output_.answer(session, [](resp::Writer& reply) { reply.simple("QUEUED"); });
   return true;
 }
