@@ -478,6 +478,19 @@ TEST_F(SessionTest, AfterAnyOtherRefusalTheNextLeaderTellsWhatHasRun) {
   }
 }
 
+TEST_F(SessionTest, TheProxyStaysForAReplyThatOnlyThisLeaderHas) {
+  for (const std::string_view name : {"GET", "PING", "SELECT", "INFO", "SUNSUBSCRIBE", "FT.INFO"}) {
+    restart();
+    SetUp();
+    ask({"MULTI"});
+    ask({"INCR", "x"});
+    ask({name, "0"});
+    EXPECT_TRUE(proxied_.can_move()) << name;
+    ask({"EXEC"});
+    EXPECT_EQ(proxied_.can_move(), name == "GET" || name == "PING" || name == "SELECT") << name;
+  }
+}
+
 // A script can return any error.
 TEST_F(SessionTest, ASecondInDoubtInOneTermIsTheCommandsOwnReply) {
   proxied_.from_leader("-INDOUBT by the script\r\n");

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "resp/request.h"
 #include "server/commands/letter_case.h"
+#include "server/commands/local_replies.h"
 #include "server/commands/scripts.h"
 #include "server/commands/watch.h"
 #include "server/proxy/memory/buffers.h"
@@ -253,6 +254,7 @@ void ConnectionState::queue(const commands::Command& command, Arguments argument
   if (transaction_.aborted) return;
   transaction_.writes = transaction_.writes || !command.is(commands::kReadonly);
   transaction_.has_script = transaction_.has_script || commands::is_script_call(command);
+  transaction_.has_local_reply = transaction_.has_local_reply || commands::has_local_reply(command);
   if (command.id == CommandId::kClientOnce) {
     has_id_ = true;
   } else if (&command == &kUnknownCommand) {

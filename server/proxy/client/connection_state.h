@@ -102,6 +102,7 @@ class ConnectionState {
   [[nodiscard]] bool queues(const commands::Command& command) const;
   [[nodiscard]] bool exec_writes() const { return transaction_.writes && !discards_exec(); }
   [[nodiscard]] bool transaction_has_script() const { return transaction_.has_script; }
+  [[nodiscard]] bool transaction_has_local_reply() const { return transaction_.has_local_reply; }
   // The reply to an EXEC that runs nothing, because its watched keys were lost or a queued command was refused.
   [[nodiscard]] std::string reply_to_cancelled_exec() const;
   [[nodiscard]] bool transaction_changes_state() const { return !transaction_.changes.empty(); }
@@ -167,6 +168,7 @@ class ConnectionState {
     bool open = false;
     bool writes = false;
     bool has_script = false;
+    bool has_local_reply = false;
     bool aborted = false;   // a command was refused, so EXEC will run nothing and no request is kept
     bool too_long = false;  // the transaction exceeded kTransactionMax, so `requests` was discarded
     std::size_t count = 0;

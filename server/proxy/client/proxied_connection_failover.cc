@@ -155,7 +155,9 @@ std::optional<CloseReason> ProxiedConnection::cost_of_leaving() const {
 }
 
 bool ProxiedConnection::can_move() const {
-  const auto gets_error = [this](const Request& one) { return one.in_doubt && !(one.recorded && session_.active()); };
+  const auto gets_error = [this](const Request& one) {
+    return one.in_doubt && (!one.recorded || one.has_local_reply || !session_.active());
+  };
   return open() && !cost_of_leaving() && std::ranges::none_of(queue_, gets_error);
 }
 

@@ -16,6 +16,7 @@ struct SentRequest {
   bool has_parts = false;            // the reply may have several parts (ReplyMatcher)
   bool in_doubt = true;              // the request may have changed something, so it must not be sent again
   bool recorded = false;             // the session tells whether the request has run
+  bool has_local_reply = false;      // the session cannot store its reply (commands::has_local_reply)
   bool has_id = false;               // the request is not recorded, but has an idempotency key (IdResends)
   bool may_leave_id_unused = false;  // a script may only read, and a blocking command may time out
   std::string reply = {};            // if it is known, but an earlier request is still unanswered
