@@ -63,7 +63,8 @@ Status Snapshots::begin(Time now) {
     return Error{ErrorCode::kInvalid, "OOM large requests in flight leave no memory for a snapshot"};
   now_ = now;
   begun_us_ = now.monotonic_us;
-  taking_.emplace().log_needed = log_needed_;
+  taking_ = Taking{};
+  taking_->log_needed = log_needed_;
   ++attempt_;
   gathered_.clear();
   taking_->metadata = node_.present_state();
