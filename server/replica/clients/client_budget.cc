@@ -149,8 +149,9 @@ bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std:
   if (is_running && !group_.applying() && !session.pending.empty()) {
     if (!passes(session, more, machine_.budget() / 2)) return false;
   } else {
-    std::uint64_t quarters = session.subscribed() || session.monitor ? 0 : 2;
-    if (is_small) quarters = 3;
+    // A message goes to thousands of clients at once, and the proxy port copies it for each of them after this check.
+    const bool gets_messages = session.subscribed() || session.monitor;
+    const std::uint64_t quarters = gets_messages ? (is_small ? 2 : 0) : (is_small ? 3 : 2);
     if (more > machine_.free_with_quarters(quarters)) machine_.sample();
     if (more > machine_.free_with_quarters(quarters)) return false;
   }

@@ -30,10 +30,19 @@ def machine(megabytes):
     return {"LD_PRELOAD": str(BUILD / "libsmall_machine.so"), "MACHINE_MB": str(megabytes)}
 
 
+def status_bytes(node, field):
+    lines = Path(f"/proc/{node.pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) * KB for line in lines if line.startswith(field))
+
+
 def peak(node):
     """Returns the highest resident memory of the process, which includes some megabytes of its program."""
-    lines = Path(f"/proc/{node.pid}/status").read_text().splitlines()
-    return next(int(line.split()[1]) * KB for line in lines if line.startswith("VmHWM"))
+    return status_bytes(node, "VmHWM")
+
+
+def peak_data(node):
+    """Returns about the highest anonymous memory of the process, which is what its machine limits."""
+    return peak(node) - status_bytes(node, "RssFile")
 
 
 def assert_alive(nodes):

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from cluster import wait_for
-from memory.machines import ELEMENT, fill, lacks_memory, needs_small_process, pipeline, small_cluster
+from memory.machines import ELEMENT, MB, fill, lacks_memory, needs_small_process, peak_data, pipeline, small_cluster
 from resp import Connection, command
 from sessions.failures import raft_info
 
@@ -82,6 +82,7 @@ class ManyClients(unittest.TestCase):
         self.stall(4000, lambda _: [("SUBSCRIBE", "news")])
         for _ in range(5):
             self.client.ask("PUBLISH", "news", ELEMENT * 5)
+        self.assertLess(peak_data(self.node), 248 * MB, "the node was nearly killed")
 
     def test_tracked_keys_are_invalidated_early(self):
         self.client.ask("CLIENT", "TRACKING", "ON")
