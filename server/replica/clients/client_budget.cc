@@ -150,8 +150,8 @@ bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std:
     if (!passes(session, more, machine_.budget() / 2)) return false;
   } else {
     // A message goes to thousands of clients at once, and the proxy port copies it for each of them after this check.
-    const bool gets_messages = session.subscribed() || session.monitor;
-    const std::uint64_t quarters = gets_messages ? (is_small ? 2 : 0) : (is_small ? 3 : 2);
+    std::uint64_t quarters = is_small ? 3 : 2;
+    if (session.subscribed() || session.monitor) quarters = is_small ? 2 : 0;
     if (more > machine_.free_with_quarters(quarters)) machine_.sample();
     if (more > machine_.free_with_quarters(quarters)) return false;
   }

@@ -69,7 +69,7 @@ bool Group::snapshot_iteration_lags() const {
 
 // Returns true if a write of `size` bytes fits within the limit on uncommitted bytes. With nothing uncommitted, a write
 // of any size is admitted (pitfall B8). Uncommitted entries of earlier leaders count too, so Raft never refuses an
-// admitted batch because of its own limit.
+// admitted batch because of its own limit. No write is admitted while a snapshot needs the memory or the log's space.
 bool Group::room_for(std::size_t size) const {
   if (snapshots_.taking() && (snapshot_iteration_lags() || snapshots_.holds_writes(unapplied_bytes()))) return false;
   const std::size_t raft_bytes = raft() == nullptr ? 0 : raft()->uncommitted_bytes();

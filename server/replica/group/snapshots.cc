@@ -27,6 +27,10 @@ constexpr std::uint64_t kDataPerLogMax = 4;
 constexpr std::uint64_t kOften_us = 300'000'000;
 constexpr std::uint64_t kAdviceInterval_us = 3'600'000'000;
 
+double fraction(std::uint64_t part, std::uint64_t whole) {
+  return static_cast<double>(part) / static_cast<double>(whole);
+}
+
 }  // namespace
 
 void Snapshots::start(raft::LogIndex index, std::uint64_t bytes, std::uint64_t log_room) {
@@ -53,7 +57,7 @@ bool Snapshots::holds_writes(std::uint64_t in_flight_bytes) const {
   const std::uint64_t space = std::max(limit - std::min(limit, taking_->log_needed), interval_bytes() / 2);
   const std::uint64_t used = log_needed_ - taking_->log_needed + in_flight_bytes;
   const double progress = taking_->walked ? 1 : pace_.progress();
-  return static_cast<double>(used) > static_cast<double>(space) * (1 + progress) / 2;
+  return fraction(used, space) > (1 + progress) / 2;
 }
 
 Status Snapshots::begin(Time now) {
@@ -180,8 +184,7 @@ std::uint64_t Snapshots::interval_entries() const {
 
 // Returns the fraction of the snapshot interval that was written since the last snapshot began.
 double Snapshots::log_share() const {
-  return std::max(static_cast<double>(entries_since_) / static_cast<double>(interval_entries()),
-                  static_cast<double>(bytes_since_) / static_cast<double>(interval_bytes()));
+  return std::max(fraction(entries_since_, interval_entries()), fraction(bytes_since_, interval_bytes()));
 }
 
 // Warns if an explicit log limit causes large snapshots after few writes. Only the operator knows whether the disk has
@@ -205,8 +208,7 @@ void Snapshots::walk(const Load& load) {
       .now_us = now_.monotonic_us, .rate = settings_.values().snapshot_rate, .hurry = load.hurry};
   moment.working = std::exchange(served_, load.served) != load.served;
   moment.working = std::exchange(applied_, entries_since_) != entries_since_ || moment.working;
-  moment.log_share =
-      std::max(log_share(), static_cast<double>(bytes_since_) / static_cast<double>(interval_bytes()) / kWalkShare);
+  moment.log_share = std::max(log_share(), fraction(bytes_since_, interval_bytes()) / kWalkShare);
   const std::size_t allowed = pace_.allowance(moment);
   if (taking_->walked || taking_->unwritten_bytes > node_.machine_memory().buffer_bytes() / 4) return;
   store::Store& store = node_.live_store();
