@@ -265,13 +265,14 @@ TEST_P(ClientsTest, PausedClientsAreNotRead) {
   };
   const int fd = connect_client();
   turns_until([&] { return clients_.count() == 1; });
-  const std::size_t on_the_way = GetParam() > 0 ? 1 : 0;  // what another thread had read before it heard of the pause
   for (std::size_t i = 0; i < 4; ++i) {
     send_all(fd, "PING");
-    for (int turn = 0; turn < 10; ++turn) turns_until([done = false]() mutable { return std::exchange(done, true); });
+    turns_until([&] { return inputs > 0; });
+    // An I/O thread takes its requests in order, so it has heard of the pause when the reply arrives.
+    answer(*replica_.sessions[0], "+OK\r\n");
+    EXPECT_EQ(read_bytes(fd, 5), "+OK\r\n");
   }
-  turns_until([&] { return inputs > 0; });
-  EXPECT_LE(inputs, 1 + on_the_way);
+  EXPECT_EQ(inputs, 1U);
   while (bytes < 16) {
     clients_.resume_reading(*replica_.sessions[0]);
     turns_until([&, before = inputs] { return inputs > before; });
