@@ -18,6 +18,7 @@ import time
 import traceback
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from itertools import chain
 from pathlib import Path
 
 import selection
@@ -214,8 +215,9 @@ def run_suite(command, repeat=""):
     return passed, failed, skipped, output
 
 
-def run_side_by_side(suites, options):
-    """Runs each suite in a process of its own, and prints the last line of them all. Returns the exit status."""
+def run_side_by_side(suites, options, alone=()):
+    """Runs each suite in a process of its own, and prints the last line of them all. Returns the exit status. The
+    suites in `alone` run last, one at a time."""
     def run_one(suite):
         _, *arguments = command_for(suite, options)
         return run_suite([sys.executable, options.script, "--time-limit", str(options.time_limit), *arguments],
@@ -223,7 +225,8 @@ def run_side_by_side(suites, options):
 
     passed = failed = skipped = 0
     with ThreadPoolExecutor(options.jobs) as pool:
-        for good, bad, not_run, output in pool.map(run_one, suites):
+        together = pool.map(run_one, [suite for suite in suites if suite not in alone])
+        for good, bad, not_run, output in chain(together, (run_one(suite) for suite in suites if suite in alone)):
             passed, failed, skipped = passed + good, failed + bad, skipped + not_run
             print(output, end="", flush=True)
     print(f"{passed} passed, {failed} failed, {skipped} skipped")
