@@ -86,10 +86,9 @@ void LeaderConnection::on_end(multiplex::End end) {
 
 void LeaderConnection::follow_leader() {
   proxied_.set_client_unread(client_.unread());
-  if (const auto end = std::exchange(end_, std::nullopt); end && !proxied_.wants_another()) {
-    const bool is_of_link = end == multiplex::End::kLinkSilent || end == multiplex::End::kLinkBroken;
-    is_of_link ? handle_lost_link(*end) : proxied_.closed();
-  }
+  const std::optional<multiplex::End> end = std::exchange(end_, std::nullopt);
+  const bool has_lost_link = end == multiplex::End::kLinkSilent || end == multiplex::End::kLinkBroken;
+  if (end && !proxied_.wants_another()) has_lost_link ? handle_lost_link(*end) : proxied_.closed();
   if (proxied_.open()) {
     redirects_ = 0;
     if (!failure_.reason.empty()) failure_ = {};
@@ -105,6 +104,8 @@ void LeaderConnection::follow_leader() {
                          .kind = Link::Failure::Kind::kRefused,
                          .mismatch = proof->mismatch()});
   }
+  // The leader may be well, as after a pause of this process, which may be paused again before its next tick.
+  if (has_lost_link && upstream_.is_standalone() && proxied_.leader().empty() && is_attempt_due()) return try_again();
   // If the node refused the client without naming a leader, `advance` tries again a little later.
   const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || !asks_own_node());
   if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
@@ -167,6 +168,16 @@ void LeaderConnection::connect(const std::string& leader) {
   if (const std::optional<KnownLeader> known = known_leader()) dial_.start(known->address);
 }
 
+bool LeaderConnection::is_attempt_due() const {
+  return !dial_.in_flight() && now_ms_ >= attempt_ms_ + kAttemptEvery_ms;
+}
+
+void LeaderConnection::try_again() {
+  redirects_ = 0;
+  if (shard_ != kOwnShard) proxied_.note_unreachable();
+  connect("");
+}
+
 void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) {
   ensure(leader_ == nullptr, "a client has one stream to a shard at a time");
   leader_ = std::move(stream);
@@ -212,12 +223,7 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
   watch_election();
   const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
-  const bool is_due = !dial_.in_flight() && now_ms >= attempt_ms_ + kAttemptEvery_ms;
-  if (leader_ == nullptr && (late || is_due || has_newer_leader())) {
-    redirects_ = 0;
-    if (shard_ != kOwnShard) proxied_.note_unreachable();
-    connect("");
-  }
+  if (leader_ == nullptr && (late || is_attempt_due() || has_newer_leader())) try_again();
   if (upstream_.may_reroute && proxied_.open()) upstream_.may_reroute = proxied_.can_move() && !awaits_long_command();
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (proxied_.open() || !has_waited_enough(leaderless_ms_)) return;

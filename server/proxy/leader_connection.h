@@ -80,6 +80,8 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   void watch_leader();
   void abandon_silent_leader();
   void connect(const std::string& leader);
+  [[nodiscard]] bool is_attempt_due() const;
+  void try_again();
   void note_failure(const Link::Failure& failure);
 
   const ShardId shard_;
