@@ -65,9 +65,10 @@ bool ClientMemory::Account::set(const MemoryUse& use) {
   if (growth != 0 && use.to_copy > std::max<std::uint64_t>(memory.free_, kUnansweredUsual)) return false;
   const bool is_cause =
       (memory.held_ > kMeasureEvery || memory.clients_ > kManyClients) && held >= memory.held_ / memory.clients_ / 2;
-  // The node of a proxy port has yet to copy the unanswered requests, and may keep them as names or subscriptions.
+  // The unanswered requests of a proxy port have yet to be copied into its node's streams and query buffers, and both
+  // the node and the port may keep them as names or subscriptions.
   const bool is_crowded_port = memory.shares_process_ && memory.clients_ > kManyClients;
-  return !is_cause || memory.free_ > (is_crowded_port ? 2 * memory.requests_.complete() : 0);
+  return !is_cause || memory.free_ > (is_crowded_port ? 4 * memory.requests_.complete() : 0);
 }
 
 // A turn covers one request. The client would hold whatever is read beyond that until its next turn.

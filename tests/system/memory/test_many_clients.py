@@ -1,10 +1,12 @@
 """Thousands of clients that each hold little memory share the budget too."""
 
 import contextlib
+import os
 import resource
 import socket
 import subprocess
 import unittest
+from pathlib import Path
 
 from cluster import wait_for
 from memory.machines import ELEMENT, MB, fill, lacks_memory, needs_small_process, peak_data, pipeline, small_cluster
@@ -99,6 +101,13 @@ class ManyClients(unittest.TestCase):
 class AtProxyPort(ManyClients):
     def port(self):
         return self.node.proxy_port
+
+    def test_names_while_the_proxy_thread_lacks_a_cpu(self):
+        """The thread then reads many clients in one event loop iteration."""
+        thread, = (task for task in Path(f"/proc/{self.node.pid}/task").iterdir()
+                   if (task / "comm").read_text() == "proxy\n")
+        os.setpriority(os.PRIO_PROCESS, int(thread.name), 10)
+        self.test_names()
 
 
 class AtStandaloneProxy(ManyClients):
