@@ -14,6 +14,8 @@ namespace {
 constexpr std::uint64_t kAttemptMax_ms = 1000;
 constexpr std::uint64_t kAttemptEvery_ms = 100;
 constexpr std::uint64_t kLeaderlessMax_ms = 5000;
+// In a longer outage a new request still waits until the proxy has asked the nodes again, which may be back by now.
+constexpr std::uint64_t kRequestWaitMin_ms = 500;
 constexpr std::uint64_t kElectionsAwaited = 3;  // a failover rarely takes more election timeouts
 // How long the proxy waits for a silent, deposed leader while a write depends on its reply. kSilenceOfLive_ms applies
 // if the node has announced a leadership transfer or has begun to refuse requests. Otherwise the node may be hung, and
@@ -227,6 +229,7 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   if (upstream_.may_reroute && proxied_.open()) upstream_.may_reroute = proxied_.can_move() && !awaits_long_command();
   if (proxied_.open()) leaderless_ms_ = now_ms;
   if (proxied_.open() || !has_waited_enough(leaderless_ms_)) return;
+  if (now_ms < proxied_.waiting_since_ms() + kRequestWaitMin_ms) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (!awaits_attempt_) refuse_waiting();

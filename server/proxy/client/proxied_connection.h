@@ -150,6 +150,7 @@ class ProxiedConnection {
   [[nodiscard]] bool awaits_outcome_of_pop() const;
   // Answers those writes with INDOUBT, unless a leader has been found.
   void give_up_outcome();
+  [[nodiscard]] std::uint64_t waiting_since_ms() const { return waiting_since_ms_; }
   // Returns the time since which the client has waited for its next reply.
   [[nodiscard]] std::uint64_t unanswered_since_ms() const { return std::max(waiting_since_ms_, answered_ms_); }
   [[nodiscard]] std::uint64_t term() const { return open() ? handshake_.term() : 0; }
