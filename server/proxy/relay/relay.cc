@@ -20,6 +20,7 @@ Relay::Relay(Host& host, std::unique_ptr<multiplex::Socket> proxy, const std::st
 
 bool Relay::step() {
   if (leader_.socket == nullptr) return !leader_.has_ended && !is_late();
+  if (!proxy_.has_spoken) awaited_since_ms_ = host_.now_ms();
   return proxy_.forward_to(leader_) && leader_.forward_to(proxy_);
 }
 
@@ -29,7 +30,7 @@ bool Relay::is_leader_unreachable() const {
 }
 
 bool Relay::is_late() const {
-  return host_.now_ms() >= began_ms_ + kRelayConnectMax_ms;
+  return host_.now_ms() >= awaited_since_ms_ + kRelayConnectMax_ms;
 }
 
 void Relay::Side::adopt(std::unique_ptr<multiplex::Socket> connected) {

@@ -20,7 +20,7 @@ class Relay {
 
   // Call it in each event loop iteration, outside the sockets' callbacks. Returns false if the relay has ended.
   [[nodiscard]] bool step();
-  // Returns true if the leader's port has refused the connection, or has been silent from the start.
+  // Returns true if the leader's port has refused the connection, or has not answered the proxy's first request.
   [[nodiscard]] bool is_leader_unreachable() const;
 
  private:
@@ -44,7 +44,7 @@ class Relay {
   [[nodiscard]] bool is_late() const;
 
   Host& host_;
-  const std::uint64_t began_ms_ = host_.now_ms();
+  std::uint64_t awaited_since_ms_ = host_.now_ms();  // the connection to the leader, or its first reply
   Side proxy_;
   Side leader_;
   std::unique_ptr<Host::Attempt> attempt_;
