@@ -117,7 +117,7 @@ class Peers {
   void send_identity_report(std::uint64_t node, std::string_view report);
   void on_identity_report(std::function<void(std::string_view)> receive) { identity_reported_ = std::move(receive); }
   // How this node's group stands to another group, which is named by its id in hex (state/shards/replaced_groups.h).
-  enum class Relation : std::uint8_t { kUnrelated, kAboutToReplace, kHasReplaced };
+  enum class Relation : std::uint8_t { kUnrelated, kAboutToReplace, kMayHaveReplaced, kHasReplaced };
   void set_relations(std::function<Relation(std::string_view)> relation_to) { relation_to_ = std::move(relation_to); }
 
   [[nodiscard]] Bootstrap& bootstrap() { return bootstrap_; }

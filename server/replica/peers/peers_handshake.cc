@@ -171,6 +171,8 @@ void Peers::receive_claim(const PeerLink& link, bool is_from_leader) {
     case Relation::kAboutToReplace:
       if (is_from_leader) fence_.raise({Fence::Cause::kOverruled});
       return;
+    case Relation::kMayHaveReplaced:  // the other node dials again
+      return;
     case Relation::kHasReplaced:  // an earlier release does not understand that it was replaced
       if (!address) return;
       return mismatches_.note({0, 0, host_and_port(address->host, address->port),

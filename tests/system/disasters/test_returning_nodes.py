@@ -4,6 +4,7 @@ import shutil
 import signal
 
 from cluster import ADMIN, Process, SERVER, free_ports, wait_for
+from degraded.hosts import throttle
 from disasters.test_recover import SMALL, voters, wait_until_applied, wait_until_leaderless
 from shards.routing import Movable, pipeline
 from shards.sharded import ask, call
@@ -77,6 +78,26 @@ class ReturningNodes(WithTools):
         wait_for(lambda: int(info(self.survivor, "server")["uptime_in_seconds"]) >= 3, "pause of three seconds")
         for node in self.others:
             node.signal(signal.SIGCONT)
+        self.assert_others_never_serve()
+
+    def test_their_leader_does_not_overrule_a_survivor_that_restarts_after_it_has_served(self):
+        """A part of the survivor's log says that it may be overruled. A large user makes that part slow to replay."""
+        patterns = [f"~key{number}" for number in range(4000)]
+        for node in self.group:
+            node.kill()
+        self.tool("--recover", self.survivor.directory, "--yes-abandon-the-lost-majority")
+        self.survivor.start()
+        self.cluster.leader([self.survivor])
+        for _ in range(50):
+            ask(self.survivor, "ACL", "SETUSER", "large", "reset", *patterns)
+        wait_for(lambda: token_of_write(self.survivor, "new"), "write", 60)
+        self.survivor.kill()
+        for node in self.others:
+            node.start()
+        self.cluster.leader(self.others)
+        self.survivor.start()
+        with throttle(self.survivor, 5):
+            wait_for(lambda: info(self.others[0]).get("raft_shard_state") == "superseded", "fence", 120)
         self.assert_others_never_serve()
 
     def test_they_stop_for_a_restored_cluster_at_the_address_of_a_member(self):

@@ -118,7 +118,9 @@ Peers::Relation IdentityCheck::relation_to(std::string_view group) const {
   if (group.size() != 2 * group_id_.size()) return kUnrelated;
   if (stored(kReplacedGroups).contains(group)) return kHasReplaced;
   if (stored(kGroupsToReplace).find(group) == std::string::npos || map_.state().several) return kUnrelated;
-  return replaced_in_term_.value == 0 ? kAboutToReplace : kHasReplaced;
+  if (replaced_in_term_.value != 0) return kHasReplaced;
+  // Only a leader is sure to have the group's current state. A node that replays its log passes through earlier ones.
+  return map_.leads() ? kAboutToReplace : kMayHaveReplaced;
 }
 
 std::string IdentityCheck::stored(std::string_view setting) const {
