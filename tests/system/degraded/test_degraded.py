@@ -11,7 +11,7 @@ import urllib.request
 from admin import admin_tool
 from cluster import SANITIZED, Cluster, RedisServer, StandaloneProxy, wait_for
 from degraded.hosts import MACHINE_FAULTS, PATH_FAULTS, Hosts, can_make_hosts, throttle
-from sessions.clients import SEED, Clients
+from sessions.clients import LARGE, SEED, Clients
 from sessions.failures import leader_of, raft_info
 from shards.sharded import ask
 from tls.certificates import Authority
@@ -56,11 +56,11 @@ def observe(node, seconds):
 class OnHosts(unittest.TestCase):
     size, shards = 3, 1
 
-    def start(self, stack, **options):
+    def start(self, stack, large=LARGE, **options):
         hosts = stack.enter_context(Hosts(self.size, self.shards, **options))
         group = hosts.groups[-1]
         leader = leader_of(group)
-        clients = stack.enter_context(Clients(hosts.proxy.connect, (1, 1, 3, 10)))
+        clients = stack.enter_context(Clients(hosts.proxy.connect, (1, 1, 3, 10), large=large))
         clients.advance()
         clients.resume()
         return hosts, group, leader, [node for node in group if node is not leader], clients
@@ -164,7 +164,9 @@ class ThreeNodes(OnHosts):
                             "loss": lambda hosts: hosts.impair(hosts.proxy, hosts.nodes, loss_percent=5),
                             "pauses": lambda hosts: throttle(hosts.proxy, 100, 1400)}.items():
             with self.subTest(name), contextlib.ExitStack() as stack:
-                hosts, group, leader, followers, clients = self.start(stack)
+                # Each pause ends the link. A value that needs more than 100 ms on this machine would never pass.
+                large = (100, 1000) if name == "pauses" else LARGE
+                hosts, group, leader, followers, clients = self.start(stack, large)
                 term = term_of(group)
                 with fault(hosts):
                     observe(leader, 12)

@@ -19,7 +19,7 @@ from sessions.model import (FAIL, OK, QUEUED, READ, WRITE, WRITE_AND_FAIL, Error
 SEED = int(os.environ.get("REDRAFT_SEED", 1))
 # The deepest pipeline of each client. A fault nearly always finds a client in one of its deeper pipelines.
 DEPTHS = (3000, 500, 100, 20, 3)
-LARGE_MIN, LARGE_MAX = 100_000, 3_000_000
+LARGE = 100_000, 3_000_000
 DATABASES = (0, 5)
 CHANNEL = "news"
 USER = ("app", "on", ">secret", "~*", "&*", "+@all", "-append")
@@ -56,10 +56,11 @@ class Duplex(io.RawIOBase):
 class Client(threading.Thread):
     """A pipeline is a list of steps. A step is a method that checks replies, and the commands that it sends."""
 
-    def __init__(self, connect, number, depth, user=False, maxmemory=False, loses_watches=False):
+    def __init__(self, connect, number, depth, user=False, maxmemory=False, loses_watches=False, large=LARGE):
         super().__init__(daemon=True)
         self.rng, self.depth, self.user, self.maxmemory = random.Random(f"{SEED} {number}"), depth, user, maxmemory
         self.loses_watches = loses_watches  # slots move, or a leader runs an earlier release
+        self.large_sizes = large
         self.number, self.model = number, Model(protocol=2 + number % 2)
         self.counters = [b"%d:counter%d" % (number, index) for index in range(3)]
         self.lists = [b"%d:list%d" % (number, index) for index in range(2)]
@@ -147,7 +148,7 @@ class Client(threading.Thread):
             left -= len(steps[-1][1])
         extra = []
         if rng.random() < 0.25:
-            value = rng.randbytes(self.log_uniform(LARGE_MIN, LARGE_MAX))
+            value = rng.randbytes(self.log_uniform(*self.large_sizes))
             extra += [(self.check_commands, [("SET", self.large, value, "GET")]),
                       (self.check_commands, [(rng.choice(("GET", "GETDEL")), self.large)])]
         if rng.random() < 0.3:
