@@ -26,7 +26,7 @@ from cluster import ROOT, SERVER, THREADS, Cluster
 from sanitizer_reports import SanitizerReports
 from time_limit import kill_descendants
 
-TIME_LIMIT_S = 600  # for one suite; the slowest takes about a minute on an idle machine
+TIME_LIMIT_S = 1800  # ends a suite that hangs; the slowest need over 600 s on two slow cores that they share
 LONG_TIME_LIMIT_S = 3 * 3600
 REPEATED_VARIABLES = ("REDRAFT_BUILD", "REDRAFT_SERVER", "REDRAFT_SEED")
 LAST_LINE = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
