@@ -18,11 +18,6 @@ using store::IdempotencyTable;
 
 namespace {
 
-// A new group logs its empty slot table just before its first users. Until then its store would serve all slots.
-bool starts_without_slots(const store::Store* store, const Settings& settings) {
-  return store != nullptr && store->users().empty() && *settings.find("initial-slots") == "none";
-}
-
 bool names_any_key(const Command& command, std::span<const std::string_view> arguments) {
   std::vector<std::uint32_t> positions;
   commands::find_key_positions(command, arguments, positions);
@@ -140,7 +135,7 @@ Dispatcher::Run Dispatcher::begin_run(Session& session) {
   const bool leads = group_.leading();
   if (!leads && !(group_.leader_known() && redirects_.reads_here(session))) return {};
   const bool sharded = state_.store()->shards().active();
-  if (sharded ? !key_router_.admits_run(session) : starts_without_slots(state_.store(), settings_)) return {};
+  if (sharded ? !key_router_.admits_run(session) : redirects_.starts_without_slots()) return {};
   return {.begun = true,
           .writes = leads && !min_replicas_.refuses(session) && !handlers_.searches.indexes_are_full(),
           .limits_memory = group_.limits_memory(),
@@ -212,7 +207,7 @@ inline Dispatcher::Outcome Dispatcher::route_by_keys(Session& session, const Com
     }
     return key_router_.route(session, command, arguments);
   }
-  if (starts_without_slots(state_.store(), settings_) && names_any_key(command, arguments)) {
+  if (state_.store() != nullptr && redirects_.starts_without_slots() && names_any_key(command, arguments)) {
     return refusals_.refuse(session, &command, "CLUSTERDOWN Hash slot not served");
   }
   return std::nullopt;

@@ -28,13 +28,17 @@ Redirects::Redirects(const ClientServices& services, const ShardNetwork& shard_n
       leader_wait_(leader_wait),
       no_leader_reason_(std::move(no_leader_reason)) {}
 
+// A group's first users are logged after its first slots. Until then the directive tells what the slots will be.
+bool Redirects::starts_without_slots() const {
+  const store::Store* const store = group_.state().store();
+  return (store == nullptr || store->users().empty()) && *settings_.find("initial-slots") == "none";
+}
+
 bool Redirects::cluster_enabled() const {
   const std::string& setting = settings_.values().cluster_enabled;
   if (setting != "auto") return setting == "yes";
   const store::Store* const store = group_.state().store();
-  if (store != nullptr && store->shards().active()) return true;
-  // A group's first users are logged after its first slots. Until then the directive tells what the slots will be.
-  if ((store == nullptr || store->users().empty()) && *settings_.find("initial-slots") == "none") return true;
+  if ((store != nullptr && store->shards().active()) || starts_without_slots()) return true;
   const std::size_t members = group_.raft() != nullptr ? group_.raft()->configuration().members().size()
                                                        : settings_.values().initial_cluster.size();
   return members > 1;

@@ -26,6 +26,8 @@ class Redirects {
             LeaderWait& leader_wait, std::function<std::string()> no_leader_reason);
 
   [[nodiscard]] bool cluster_enabled() const;
+  // Returns true while the store would serve all slots, although the group is about to log that it has none.
+  [[nodiscard]] bool starts_without_slots() const;
   // Returns true if this node serves the client's reads even as a follower, at the leader's read index. It does so
   // after the client has sent READONLY. It also does so when cluster mode is off, because clients then get no redirect
   // that names the leader.

@@ -128,6 +128,7 @@ struct NodeView {
   bool sharded = false;  // the group keeps a slot table: it has met another group, or has started without slots
   std::map<std::uint64_t, std::string> kept_names;  // by node: the names that members brought along from other shards
   bool cluster_enabled = false;                     // the setting, with `auto` resolved
+  bool starts_without_slots = false;
 
   std::uint64_t shard_epoch = 0;
   std::string_view fence_state;  // these two are empty unless the group is fenced (peers/fence.h)

@@ -25,7 +25,7 @@ std::vector<Shard> shards_of(const NodeView& view, bool follower_slots) {
     }
     shard->add({member, node_name(view, member.node)});
   }
-  shards.front().slots.add({0, last_slot});
+  if (!view.starts_without_slots) shards.front().slots.add({0, last_slot});
   return shards;
 }
 

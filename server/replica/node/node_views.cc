@@ -60,6 +60,7 @@ local::NodeView NodeViews::view() const {
   view.node = node_.self().node;
   view.boot = node_.self().boot;
   view.cluster_enabled = node_.clients().redirects().cluster_enabled();
+  view.starts_without_slots = node_.clients().redirects().starts_without_slots();
   view.sharded = node_.control_plane().map().sharded();
   view.kept_names = node_.control_plane().map().kept_names();
   view.shard_epoch = node_.control_plane().map().epoch();

@@ -4,6 +4,7 @@ import unittest
 
 from cluster import wait_for
 from shards.sharded import NO_SLOTS, Sharded, ask, call, listed, node_id, redis_cli
+from sync_gate import SyncGate
 
 
 def votes(node):
@@ -15,6 +16,17 @@ def votes(node):
 
 
 class RedisCli(unittest.TestCase):
+    def test_a_new_node_lists_no_slots_before_it_has_logged_that_it_has_none(self):
+        gate = SyncGate()
+        self.addCleanup(gate.close)
+        gate.slow_down(200)
+        with Sharded(0, environments=[gate.environment]) as cluster:
+            node, = cluster.start_group(1, *NO_SLOTS, "--leaderless-wait", 0, wait=False)
+            self.assertRegex(wait_for(lambda: ask(node, "CLUSTER", "NODES"), "first reply", 60), b" connected\n$")
+            self.assertEqual(ask(node, "CLUSTER", "SLOTS"), [])
+            self.assertIn(b"cluster_slots_assigned:0", ask(node, "CLUSTER", "INFO"))
+            gate.release()
+
     def test_create_add_node_and_del_node(self):
         with Sharded(0, short_timeout=True) as cluster:
             nodes = [cluster.start_group(1, *NO_SLOTS, wait=False)[0] for _ in range(9)]
