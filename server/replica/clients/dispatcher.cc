@@ -52,8 +52,7 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
                        MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
                        ProxyLimits& proxy_limits, KeyRouter& key_router, ProxySessions& proxy_sessions,
                        const Handlers& handlers)
-    : settings_(services.settings),
-      host_(services.host),
+    : host_(services.host),
       group_(services.group),
       state_(services.state),
       now_(services.now),

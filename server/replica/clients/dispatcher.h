@@ -74,7 +74,6 @@ class Dispatcher {
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_migrate(Session& session, const commands::Command& command, Arguments arguments);
 
-  const Settings& settings_;
   Host& host_;
   Group& group_;
   StateMachine& state_;
