@@ -116,12 +116,16 @@ class Appender(Workload):
                 self.acknowledged[key].append(self.steps)
 
     def finish(self):
-        lists = {key: [*map(int, self.client.ask("LRANGE", key, 0, -1, idempotent=True))] for key in self.keys}
+        # One transaction reads all lists, because a write in doubt can still commit between two reads.
+        reads = transaction(*(("LRANGE", key, 0, -1) for key in self.keys))
+        replies = plain(self.client.run(self.keys[0], reads, idempotent=True)[-1])
+        lists = {key: [*map(int, reply)] for key, reply in zip(self.keys, replies, strict=True)}
         for key, numbers in lists.items():
             certain = [number for number in numbers if number not in self.in_doubt]
             expect(certain == self.acknowledged[key], "lost or doubled", key, certain, self.acknowledged[key])
         for number, keys in self.in_doubt.items():
-            expect({lists[key].count(number) for key in keys} in ({0}, {1}), "not atomic", number, keys)
+            counts = [lists[key].count(number) for key in keys]
+            expect(set(counts) in ({0}, {1}), "not atomic", number, keys, counts, self.steps)
 
 
 class Bank(Workload):
