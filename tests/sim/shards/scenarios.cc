@@ -138,6 +138,7 @@ std::span<const Scenario> scenarios() {
        {kEquallySlowLeaderMoves, kDistanceTakenForDelay},
        with_distant_node_at_times},
       {"cut-off-workers", 1, play_cut_off_workers, {kPopGivenUpEarly}, with_default_timeout},
+      {"id-in-move", 3, play_id_in_move},
   };
   return all;
 }

@@ -72,5 +72,6 @@ void play_shard_down(Stage& stage);
 void play_stuck_definition(Stage& stage);
 void play_stuck_key(Stage& stage);
 void play_cut_leaders(Stage& stage);
+void play_id_in_move(Stage& stage);
 
 }  // namespace redraft::sim::shards

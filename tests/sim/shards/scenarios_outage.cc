@@ -17,24 +17,26 @@ constexpr std::uint64_t kFailureReported_us = 20 * kOneSecond_us;
 // A few commits take far less than this, and a wait for an attempt that times out takes more.
 constexpr std::uint64_t kPromptReply_us = 400'000;
 
-// Takes the coordinator down as soon as another shard has proposed its lock.
-class LockTrap final : public Cluster::Listener {
+// Takes a shard down as soon as another one has proposed a step: by default any, which is a lock for that shard.
+class StepTrap final : public Cluster::Listener {
  public:
-  LockTrap(Stage& stage, Shard& coordinator) : stage_(stage), coordinator_(coordinator) {
+  StepTrap(Stage& stage, Shard& victim, std::string_view step = {}) : stage_(stage), victim_(victim), step_(step) {
     stage.cluster.listener = this;
   }
-  ~LockTrap() override { stage_.cluster.listener = nullptr; }
+  ~StepTrap() override { stage_.cluster.listener = nullptr; }
 
   [[nodiscard]] bool has_sprung() const { return has_sprung_; }
 
   void proposed(Shard& shard, Node&, raft::LogIndex, const std::string& step) override {
-    if (&shard == &coordinator_ || step == "map" || std::exchange(has_sprung_, true)) return;
-    stage_.cluster.schedule.after(0, [&stage = stage_, &down = coordinator_] { stage.take_down(down); });
+    const bool matches = step_.empty() ? step != "map" : step == step_;
+    if (&shard == &victim_ || !matches || std::exchange(has_sprung_, true)) return;
+    stage_.cluster.schedule.after(0, [&stage = stage_, &down = victim_] { stage.take_down(down); });
   }
 
  private:
   Stage& stage_;
-  Shard& coordinator_;
+  Shard& victim_;
+  const std::string_view step_;
   bool has_sprung_ = false;
 };
 
@@ -132,7 +134,7 @@ void play_stuck_definition(Stage& stage) {
   std::erase(healthy, &stage.home());
   const std::vector<std::string> keys = key_on_each(stage, healthy);
   {
-    const LockTrap trap(stage, stage.home());
+    const StepTrap trap(stage, stage.home());
     stage.send(stage.proxy_port(stage.home()), {definition_change(stage.random)});
     stage.await(5 * kOneSecond_us, "a definition does not reach the other shards", [&] { return trap.has_sprung(); });
   }
@@ -159,7 +161,7 @@ void play_stuck_key(Stage& stage) {
   stage.must({"MSET", own, "old", stuck, "old", movable, "old"});
   stage.heal();
   {
-    const LockTrap trap(stage, *shards[0]);
+    const StepTrap trap(stage, *shards[0]);
     stage.send(stage.main_port(*shards[0]), {{"MSET", own, "new", stuck, "new"}});
     stage.await(5 * kOneSecond_us, "MSET takes no lock", [&] { return trap.has_sprung(); });
   }
@@ -214,6 +216,40 @@ void play_cut_leaders(Stage& stage) {
   stage.start_move({keys[0]}, *shards[1]);
   stage.await_move(keys[0], *shards[1], 10 * kOneSecond_us);
   stage.heal();
+}
+
+// A participant fails before it has run its part of a command with a CLIENT ONCE id, and the id's slot has to move.
+void play_id_in_move(Stage& stage) {
+  const std::vector<Shard*> shards = stage.shuffled_shards();
+  const std::vector<std::string> keys = key_on_each(stage, shards);
+  const std::string id = std::to_string(kWallAtStart_ms + stage.cluster.now_us() / 1000) + "-moved";
+  const Pipeline transaction = in_transaction({{"CLIENT", "ONCE", id}, {"INCR", keys[0]}, {"INCRBY", keys[1], "2"}});
+  {
+    const StepTrap trap(stage, *shards[1], "commit");
+    const Address coordinator = stage.main_port(*shards[0]);
+    stage.send(coordinator, transaction);
+    stage.await(5 * kOneSecond_us, "a transaction does not commit",
+                [&] { return !coordinator.node->replica().store()->shards().decisions.empty(); });
+  }
+  stage.start_move({keys[0]}, *shards[2]);
+  if (stage.random.chance(1, 2)) {
+    stage.wait(stage.random.below(2 * kOneSecond_us));
+    Node& leader = *stage.main_port(*shards[0]).node;
+    leader.kill();
+    leader.start();
+  }
+  stage.wait(kFailureNoticed_us);
+
+  // The move that waits keeps no lock.
+  const auto owner = [&]() -> Shard& { return *stage.cluster.owner_of(store::slot_of(keys[0])); };
+  for (int round = 0; round < 20; ++round) {
+    require_prompt_reply(stage, stage.main_port(owner()), {"SET", keys[0] + "neighbor", "1"});
+    stage.wait(stage.random.between(20'000, 200'000));
+  }
+  stage.heal();
+  stage.await_move(keys[0], *shards[2], 5 * kOneSecond_us);
+  const Answer retry = stage.ask(stage.any_port(owner()), transaction);
+  stage.require(describe(retry) == "[OK, 1, 2]", "a retry after the move gets " + describe(retry));
 }
 
 }  // namespace redraft::sim::shards

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cstdlib>
 #include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
 
@@ -30,19 +32,6 @@ constexpr std::uint64_t kCopyPatienceMax_us = 4'000'000;
 constexpr std::uint64_t kMoveLockRepeat_us = 300'000;  // a participant drops a queued request that is not repeated
 constexpr std::uint64_t kMoveRetry_us = 100'000;
 
-// Returns true if a command that committed before the move's lock has yet to store its reply for CLIENT ONCE. The last
-// pieces of the move wait for such replies until `until_us`, so that a retry finds them at the target.
-bool awaits_stored_replies(StepChannel& channel, const AttemptId& move, std::uint64_t until_us) {
-  const store::ShardState& shards = channel.shards();
-  const store::Lock* const lock = shards.locks.find(move);
-  if (lock == nullptr || channel.now_us() >= until_us) return false;
-  return std::ranges::any_of(shards.decisions, [&](const auto& decision) {
-    const auto is_reached = [&](const auto& part) { return channel.reaches(part.first); };
-    return !decision.second.unjoined_reply.empty() && decision.second.token <= lock->index + shards.token_base &&
-           std::ranges::all_of(decision.second.parts, is_reached);
-  });
-}
-
 // Returns the shift that keeps the remaining TTLs. If the wall clocks are equal as far as that can be measured, it
 // keeps the absolute expiry times exactly.
 std::int64_t shift_for_move(const Consent& target, std::int64_t own_wall_offset_ms) {
@@ -60,7 +49,7 @@ void SlotMover::turn() {
     last_job_ = job->id;
     if (channel_.has_left(job->target)) return fail_job(job->id, "the target has left the cluster");
     store::SlotSet slots = next_slots(*job);
-    if (slots.empty()) {
+    if (slots.empty() || awaits_stored_replies()) {
       begin_at_us_ = channel_.now_us() + kMoveRetry_us;
       return;
     }
@@ -74,7 +63,7 @@ void SlotMover::turn() {
   if (channel_.now_us() >= move_->give_up_us) return give_up();
   if (move_->phase == Phase::kCopying) copy();
   if (move_->phase == Phase::kLocking && channel_.now_us() >= move_->repeat_lock_us) request_lock();
-  if (move_->phase != Phase::kSendingRest || awaits_stored_replies(channel_, move_->id, move_->repeat_lock_us)) return;
+  if (move_->phase != Phase::kSendingRest || awaits_stored_replies()) return;
   if (may_send() && has_piece()) send_piece();
 }
 
@@ -93,8 +82,7 @@ void SlotMover::reset() {
 
 std::uint64_t SlotMover::next_step_us() const {
   if (move_ == nullptr) return next_job() == nullptr ? ~std::uint64_t{0} : begin_at_us_;
-  if (!may_send() || !has_piece()) return move_->give_up_us;
-  if (awaits_stored_replies(channel_, move_->id, move_->repeat_lock_us)) return move_->repeat_lock_us;
+  if (!may_send() || !has_piece() || awaits_stored_replies()) return move_->give_up_us;
   return move_->phase == Phase::kCopying ? next_piece_us() : 0;
 }
 
@@ -163,6 +151,15 @@ void SlotMover::restart_timeout() {
   const bool is_locked = move_->phase >= Phase::kSendingRest;
   const std::uint64_t copy_us = is_locked ? 0 : std::min(move_->bytes_sent / kMoveBytesPerUs, kCopyPatienceMax_us);
   move_->give_up_us = channel_.now_us() + kMovePatience_us + transfer_us + copy_us;
+}
+
+// Returns true if a command with a CLIENT ONCE id has committed before the last lock, and its reply is not stored yet.
+// A retry must find that reply at the target, so the last pieces wait for it. If the attempt times out over that, the
+// next one waits before it begins, when it holds up no client.
+bool SlotMover::awaits_stored_replies() const {
+  return std::ranges::any_of(channel_.shards().decisions | std::views::values, [this](const store::Decision& one) {
+    return one.token <= locked_token_ && id_awaiting_reply(one).has_value();
+  });
 }
 
 bool SlotMover::has_piece() const {
@@ -250,6 +247,7 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
     }
     restart_timeout();
     if (move_->phase != Phase::kSendingRest || has_piece() || !move_->in_flight.empty()) return;
+    ensure(!awaits_stored_replies(), "slots are handed over only with the replies for their CLIENT ONCE ids");
     move_->phase = Phase::kHandingOver;
     channel_.log({.type = ShardStep::Type::kHandOver,
                   .id = move_->id,
@@ -259,6 +257,7 @@ void SlotMover::granted(ShardId from, const ShardStep& grant) {
                   .shift_ms = move_->shift_ms.value_or(0)});
   } else if (move_->phase == Phase::kLocking) {
     move_->phase = Phase::kSendingRest;
+    locked_token_ = group_.state().token();
     move_->copy.note_expired(channel_.store(), group_.state().breather());
     move_->copy.begin_round(true);
     move_->once_ids_sent = false;

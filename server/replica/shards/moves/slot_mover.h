@@ -57,6 +57,7 @@ class SlotMover {
   [[nodiscard]] const store::MoveJob* next_job() const;
   [[nodiscard]] store::SlotSet next_slots(const store::MoveJob& job) const;
   void begin(const store::MoveJob& job, store::SlotSet slots);
+  [[nodiscard]] bool awaits_stored_replies() const;
   [[nodiscard]] bool has_piece() const;
   [[nodiscard]] bool may_send() const;
   [[nodiscard]] std::uint64_t next_piece_us() const;
@@ -79,6 +80,8 @@ class SlotMover {
   std::uint64_t begin_at_us_ = 0;  // the pause after a failed attempt
   std::uint32_t timeouts_ = 0;     // of consecutive attempts
   bool paused_ = false;
+  // The fencing token at the last lock. The slots may keep the CLIENT ONCE id of any command up to it.
+  std::uint64_t locked_token_ = 0;
   std::uint64_t last_piece_us_ = 0;
   std::uint64_t last_piece_bytes_ = 0;
   // The CLIENT ONCE ids that each target is known to have.

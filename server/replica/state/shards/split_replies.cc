@@ -157,11 +157,14 @@ std::string UnjoinedReply::join(std::string_view other_replies, std::uint64_t ra
   return decoded && decoded->join(replies, random, writer, level) ? text : std::string();
 }
 
+std::optional<store::IdempotencyTable::Id> id_awaiting_reply(const store::Decision& decision) {
+  if (decision.unjoined_reply.empty()) return std::nullopt;
+  const store::IdempotencyTable::Id id = store::Decoder(decision.unjoined_reply).read<UnjoinedReply>().id;
+  return id == store::IdempotencyTable::Id{} ? std::nullopt : std::optional(id);
+}
+
 bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id) {
-  return std::ranges::any_of(shards.decisions, [&id](const auto& decision) {
-    const std::string& unjoined = decision.second.unjoined_reply;
-    return !unjoined.empty() && store::Decoder(unjoined).read<UnjoinedReply>().id == id;
-  });
+  return std::ranges::any_of(shards.decisions, [&id](const auto& one) { return id_awaiting_reply(one.second) == id; });
 }
 
 }  // namespace redraft::replica

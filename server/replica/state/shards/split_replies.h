@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -83,6 +84,8 @@ struct UnjoinedReply {
   [[nodiscard]] std::string join(std::string_view other_replies, std::uint64_t random, std::uint8_t level) const;
 };
 
+// Returns the CLIENT ONCE id of the decision's command, if it has one and its reply is still unjoined.
+[[nodiscard]] std::optional<store::IdempotencyTable::Id> id_awaiting_reply(const store::Decision& decision);
 // Returns true if the command with this id has committed on this shard, and its reply is still unjoined.
 [[nodiscard]] bool awaits_parts(const store::ShardState& shards, const store::IdempotencyTable::Id& id);
 
