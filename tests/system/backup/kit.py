@@ -23,9 +23,6 @@ class Load(threading.Thread):
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
-        for node in cluster.nodes:  # only `hand_over` may move the leader, also if other suites take its CPU
-            with node.connect() as connection:
-                connection.ask("CONFIG", "SET", "leader-health-checks", "no")
         self.node, self.lock, self.over = cluster.connect(timeout=60), threading.Lock(), threading.Event()
 
     def run(self):
