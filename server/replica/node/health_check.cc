@@ -57,7 +57,8 @@ void HealthCheck::tick() {
     const std::optional<PeerStatus> peer = report_of(member.id.value);
     if (!peer) continue;
     if (!symptom) symptom = compare_with(member.id.value);
-    if (asks_for_trials()) cpu_needed_percent_ = std::max(cpu_needed_percent_, find_shortage(*peer).needed_percent);
+    if (!asks_for_trials()) continue;
+    cpu_needed_percent_ = std::max(cpu_needed_percent_, find_shortage(member.id.value, *peer).needed_percent);
   }
   if (evidence_.add(symptom)) {
     verdict() ? node_.host().log(LogLevel::kWarning, "This node is degraded: " + verdict().describe())
@@ -129,16 +130,23 @@ std::optional<PeerStatus> HealthCheck::report_of(std::uint64_t node) const {
   return peer.status;
 }
 
+bool HealthCheck::shares_machine_with(std::uint64_t node) const {
+  const auto announced = node_.peers().announced(node);
+  const auto address = announced ? parse_member_address(announced->address) : std::nullopt;
+  return address && address->host == node_.peers().own_address().host;
+}
+
 // A follower has less to do than its leader, so equal machines would also give it better figures. It must show that it
-// could get clearly more CPU time than this node gets.
-HealthCheck::Shortage HealthCheck::find_shortage(const PeerStatus& peer) const {
+// could get clearly more CPU time than this node gets. A node on the same machine waits for the same CPUs, so its trial
+// could succeed only by chance.
+HealthCheck::Shortage HealthCheck::find_shortage(std::uint64_t node, const PeerStatus& peer) const {
   Shortage shortage;
   if (is_clearly_worse(own_.paused_percent, peer.paused_percent, kStalledMin_percent)) {
     shortage = {{Kind::kPaused, own_.paused_percent, peer.paused_percent}, own_.process_percent * 3 / 2 + 5};
   } else if (is_clearly_worse(own_.waiting_percent, peer.waiting_percent, kStalledMin_percent)) {
     const std::uint64_t share_percent =
         std::max(100 * own_.running_percent / (own_.running_percent + own_.waiting_percent), own_.process_percent);
-    if (share_percent > kStarvedShareMax_percent) return {};
+    if (share_percent > kStarvedShareMax_percent || shares_machine_with(node)) return {};
     shortage = {{Kind::kStarved, own_.waiting_percent, peer.waiting_percent},
                 std::min(3 * share_percent + 10, kCpuNeededMax_percent)};
   }
@@ -152,7 +160,7 @@ bool HealthCheck::asks_for_trials() const {
 Symptom HealthCheck::compare_with(std::uint64_t node) const {
   const std::optional<PeerStatus> peer = report_of(node);
   if (!peer) return {};
-  const Shortage shortage = find_shortage(*peer);
+  const Shortage shortage = find_shortage(node, *peer);
   const std::uint64_t trial_percent = asks_for_trials() ? peer->cpu_trial_percent : kAssumedTrial_percent;
   if (shortage.symptom && trial_percent >= shortage.needed_percent) return shortage.symptom;
   if (own_.overloaded || own_.quorum.delay_us == kNoQuorum.delay_us) return {};

@@ -50,7 +50,8 @@ class HealthCheck {
   [[nodiscard]] PathQuality measure_quorum() const;
   // Returns nothing unless the node is another voter with a recent report.
   [[nodiscard]] std::optional<PeerStatus> report_of(std::uint64_t node) const;
-  [[nodiscard]] Shortage find_shortage(const PeerStatus& peer) const;
+  [[nodiscard]] bool shares_machine_with(std::uint64_t node) const;
+  [[nodiscard]] Shortage find_shortage(std::uint64_t node, const PeerStatus& peer) const;
   [[nodiscard]] bool asks_for_trials() const;
   [[nodiscard]] Symptom judge_client_port(const PeerStatus& peer) const;
   void judge_paths();

@@ -153,11 +153,13 @@ def busy_loop(cpus=None):
 
 
 @contextlib.contextmanager
-def starve(node):
-    """Gives the process the lowest priority on one CPU, which a neighbour keeps busy."""
+def starve(node, spared=None):
+    """Gives all threads but the named one the lowest priority on one CPU, which a neighbour keeps busy."""
     def schedule(cpus, niceness):
         for thread in node.threads():
-            with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+                if Path(f"/proc/{thread}/comm").read_text().strip() == spared:
+                    continue
                 os.sched_setaffinity(thread, cpus)
                 os.setpriority(os.PRIO_PROCESS, thread, niceness)
 

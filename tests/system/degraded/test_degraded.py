@@ -2,6 +2,7 @@
 tests/bench/degraded measures how soon their rate is back. REDRAFT_SEED seeds the clients."""
 
 import contextlib
+import os
 import random
 import tempfile
 import time
@@ -10,7 +11,7 @@ import urllib.request
 
 from admin import admin_tool
 from cluster import SANITIZED, Cluster, RedisServer, StandaloneProxy, wait_for
-from degraded.hosts import MACHINE_FAULTS, PATH_FAULTS, Hosts, can_make_hosts, throttle
+from degraded.hosts import MACHINE_FAULTS, PATH_FAULTS, Hosts, can_make_hosts, starve, throttle
 from sessions.clients import LARGE, SEED, Clients
 from sessions.failures import leader_of, raft_info
 from shards.sharded import ask
@@ -237,6 +238,16 @@ class Throttled(unittest.TestCase):
         with throttle(leader, 20), throttle(followers[0], 20), throttle(followers[1], 20):
             observe(leader, 12)
         self.assertEqual(term_of(followers), term)
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can give a process its priority back")
+    def test_nodes_on_one_machine_do_not_compare_their_waits_for_a_cpu(self):
+        cluster = self.enterContext(Cluster())
+        leader, follower = cluster.wait_leader(), cluster.followers()[0]
+        with leader.connect() as client, starve(leader, spared="keepalive"):  # its late timers would count instead
+            client.send("DEBUG", "POPULATE", 100_000)
+            observe(follower, 10)
+        for node in cluster.nodes:
+            self.assertNotIn("waits for a CPU", node.log.read_text())
 
     def test_long_commands_and_snapshots_keep_the_leader(self):
         cluster, leader, followers, clients = self.start()
