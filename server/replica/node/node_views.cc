@@ -116,6 +116,14 @@ local::ClusterLayout NodeViews::layout(const local::NodeView& view) const {
   local::ClusterLayout layout{.slots_moving = map.slots_moving()};
   for (auto& [id, shard] : shards) {
     shard.slots = std::move(owned[id]);
+    // This node refuses the keys of a slot until it has logged the first owner, so it must not list that one earlier.
+    if (view.leader != 0 && !shard.own && !map.is_logged(*map.find(id))) {
+      store::SlotSet unassigned;
+      for (const SlotRun& run : slot_runs(map.state(), shard.slots)) {
+        if (run.owner == store::kNoShard) unassigned.add(run.range);
+      }
+      shard.slots.remove(unassigned);
+    }
     layout.shards.push_back(std::move(shard));
   }
   return layout;

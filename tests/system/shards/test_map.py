@@ -6,7 +6,9 @@ import unittest
 
 from cluster import PEER_PORT_OFFSET, SERVER, wait_for
 from released.test_released import unpack_server
+from resp import Connection
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id, redis_cli
+from sync_gate import SyncGate
 from tls.certificates import Authority
 
 OK = b"OK"
@@ -138,6 +140,19 @@ class Meeting(unittest.TestCase):
             cluster.wait_agreed()
             self.assertEqual(cluster_info(home)["cluster_state"], "ok")
             self.assertEqual(ask(home, "CLUSTER", "SLOTS"), ask(second, "CLUSTER", "SLOTS"))
+
+    def test_a_node_with_a_slow_disk_lists_no_slot_that_it_still_refuses(self):
+        gate = SyncGate()
+        self.addCleanup(gate.close)
+        with Sharded(0, proxy=True, environments=[None, None, gate.environment]) as cluster:
+            cluster.start_group(1, *NO_SLOTS)
+            (owner,), (slow,) = cluster.add_shard(), cluster.add_shard()
+            gate.slow_down(500)
+            ask(owner, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            wait_for(lambda: cluster_info(slow)["cluster_state"] == "ok", "news of the slots")
+            self.assertEqual(call(slow, "GET", "a"), f"-MOVED 15495 127.0.0.1:{owner.port}")
+            with Connection(slow.proxy_port, timeout=30) as client:
+                self.assertEqual(client.ask("MSET", "a", 1, "b", 2), OK)
 
 
 class Leaving(unittest.TestCase):

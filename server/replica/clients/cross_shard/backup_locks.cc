@@ -64,9 +64,10 @@ std::vector<ShardId> BackupLocks::shards_to_save() const {
   const std::vector<ShardId> all = protocol_.network().shards();
   const local::ClusterLayout layout = actions_.layout(actions_.view());
   if (layout.shards.size() != all.size()) return all;
+  std::map<ShardId, store::SlotSet> owned = protocol_.network().slots_by_owner();
   std::vector<ShardId> shards;
   for (std::size_t i = 0; i < all.size(); ++i) {
-    if (!layout.shards[i].slots.empty() || layout.shards[i].health == ShardHealth::kUp) shards.push_back(all[i]);
+    if (!owned[all[i]].empty() || layout.shards[i].health == ShardHealth::kUp) shards.push_back(all[i]);
   }
   return shards;
 }
