@@ -30,6 +30,8 @@ constexpr std::uint64_t kForgetTrials_us = 60'000'000;
 constexpr std::uint64_t kProxiesSilent_us = 2'000'000;
 constexpr std::uint64_t kIdleMax_percent = 50;
 constexpr std::uint64_t kIdleMin_us = 2'500'000;  // until then, the load could explain a slow client port
+constexpr std::uint64_t kTickIsLate_us = 1'500'000;
+constexpr std::uint64_t kLateWakeupsMax_us = 1'000'000;  // the longest complaint that they can explain
 constexpr PathQuality kNoQuorum{.delay_us = UINT32_MAX, .loss_ppm = 1'000'000};
 
 bool is_clearly_worse(std::uint64_t figure, std::uint64_t peer_figure, std::uint64_t margin) {
@@ -87,15 +89,16 @@ void HealthCheck::measure() {
       node_.peers().paths().measure(now_us) + minus_or_zero(client_bytes, std::exchange(client_bytes_, client_bytes));
   const std::uint64_t bytes_per_s = bytes * 1000 / (elapsed_us / 1000 + 1);
   peak_bytes_per_s_ = std::max(peak_bytes_per_s_, bytes_per_s);
+  const bool has_heavy_traffic = bytes_per_s >= std::max(kHeavyTraffic_bytes_per_s, peak_bytes_per_s_ / 4 * 3);
   own_.overloaded = own_.running_percent + own_.waiting_percent >= kBusyLoop_percent ||
-                    own_.paused_percent >= kStalledMin_percent ||
-                    bytes_per_s >= std::max(kHeavyTraffic_bytes_per_s, peak_bytes_per_s_ / 4 * 3);
+                    own_.paused_percent >= kStalledMin_percent || has_heavy_traffic;
   own_.quorum = measure_quorum();
 
   const std::uint64_t turns_us = node_.statistics().turns_us.total;
   const std::uint64_t busy_us = minus_or_zero(turns_us, std::exchange(turns_us_, turns_us));
   const bool is_idle = 100 * busy_us < kIdleMax_percent * elapsed_us && own_.process_percent < kIdleMax_percent;
-  if (own_.overloaded || !is_idle) idle_since_us_ = now_us;
+  if (!is_idle || has_heavy_traffic || elapsed_us > kTickIsLate_us) idle_since_us_ = now_us;
+  if (own_.overloaded) prompt_since_us_ = now_us;
 
   // A finding from before a long turn of this node is outdated. A proxy that still fails causes a new one.
   unreachable_leader_ = host.take_unreachable_leader();
@@ -163,11 +166,13 @@ Symptom HealthCheck::compare_with(std::uint64_t node) const {
   const Shortage shortage = find_shortage(node, *peer);
   const std::uint64_t trial_percent = asks_for_trials() ? peer->cpu_trial_percent : kAssumedTrial_percent;
   if (shortage.symptom && trial_percent >= shortage.needed_percent) return shortage.symptom;
-  if (own_.overloaded || own_.quorum.delay_us == kNoQuorum.delay_us) return {};
-  const Symptom of_paths = compare_paths(own_.quorum, {peer->quorum_delay_us, peer->quorum_loss_ppm});
+  if (own_.quorum.delay_us == kNoQuorum.delay_us) return {};
+  const Symptom of_paths =
+      own_.overloaded ? Symptom{} : compare_paths(own_.quorum, {peer->quorum_delay_us, peer->quorum_loss_ppm});
   return of_paths || !node_.group().raft_leads() ? of_paths : judge_client_port(*peer);
 }
 
+// An idle node on an overloaded machine wakes up late. That explains a slow client port, but not one that fails.
 Symptom HealthCheck::judge_client_port(const PeerStatus& peer) const {
   if (measured_us_ < idle_since_us_ + kIdleMin_us) return {};
   const ProxyReports& proxies = node_.clients().proxied().reports();
@@ -176,7 +181,8 @@ Symptom HealthCheck::judge_client_port(const PeerStatus& peer) const {
     return peer.unreachable_leader == node_.self().node ? Symptom{Kind::kUnreachable} : Symptom{};
   }
   const std::uint64_t delay_us = proxies.worst_complaint_us(since_us);
-  return delay_us != 0 ? Symptom{Kind::kSlowPort, delay_us} : Symptom{};
+  const std::uint64_t explained_us = measured_us_ < prompt_since_us_ + kIdleMin_us ? kLateWakeupsMax_us : 0;
+  return delay_us > explained_us ? Symptom{Kind::kSlowPort, delay_us} : Symptom{};
 }
 
 // A result that would satisfy the leader is renewed at once. Trials back off while all machines are equally slow.

@@ -63,7 +63,8 @@ class HealthCheck {
   std::uint64_t client_bytes_ = 0;
   std::uint64_t turns_us_ = 0;
   std::uint64_t peak_bytes_per_s_ = 0;
-  std::uint64_t idle_since_us_ = 0;  // since then, the node has had time for every ping
+  std::uint64_t idle_since_us_ = 0;    // since then, the node has had time for every ping
+  std::uint64_t prompt_since_us_ = 0;  // since then, it has not been overloaded either
   std::uint64_t unreachable_leader_ = 0;
   std::uint64_t cpu_needed_percent_ = 0;
 

@@ -217,6 +217,21 @@ void chase_client_port(Stage& stage, LoadedShard& loaded) {
   stage.require(transfers == 1, "one proxy causes " + std::to_string(transfers) + " transfers");
 }
 
+// All nodes wake up late, as on overloaded machines. That must not hide a client port that stops the proxy for seconds.
+void break_port_of_late_leader(Stage& stage, LoadedShard& loaded) {
+  const std::uint64_t percent = stage.random.between(30, 60);
+  for (const auto& node : loaded.shard.nodes()) loaded.throttle(*node, percent, stage.random.between(40'000, 60'000));
+  stage.wait(stage.random.between(kOneSecond_us, 4 * kOneSecond_us));
+  const std::uint64_t term = loaded.term();
+  stage.random.chance(1, 2) ? loaded.impair_client_port(loaded.leader(), {.size_max = kLargePacket})
+                            : loaded.block_client_port(loaded.leader());
+  Node& follower = loaded.follower();
+  stage.await(8 * kOneSecond_us, "late wakeups hide a broken client port",
+              [&] { return follower.replica().raft()->term().value != term; });
+  stage.wait(3 * kOneSecond_us);
+  stage.require(loaded.measure_rate() > 0, "the client does not continue after a transfer");
+}
+
 // The proxy's own network drops large packets, so that neither a relay nor another leader helps.
 void require_error_without_progress(Stage& stage) {
   Shard& shard = *stage.shuffled_shards()[0];
@@ -270,6 +285,7 @@ void play_degraded_machine(Stage& stage) {
   LoadedShard loaded(stage);
   if (stage.random.chance(1, 10)) return chase_leader(stage, loaded);
   if (stage.random.chance(1, 10)) return chase_client_port(stage, loaded);
+  if (stage.random.chance(1, 6)) return break_port_of_late_leader(stage, loaded);
   const std::uint64_t term = loaded.term();
   const bool hits_leader = stage.random.chance(2, 3);
   Node& victim = hits_leader ? loaded.leader() : loaded.follower();
