@@ -180,6 +180,8 @@ enum FeatureLevel : std::uint8_t {
   kSeventhLevel,
 };
 inline constexpr std::uint8_t kNewestLevel = kSeventhLevel;
+// The level of the previous release. No leader writes below it, and no running peer lacks it. Only stored entries do.
+inline constexpr std::uint8_t kFloorLevel = kSixthLevel;
 }  // namespace commands
 
 }  // namespace redraft

@@ -81,6 +81,7 @@ class Diagnosis {
       check_settings();
       check_lifecycle();
       check_paths();
+      check_levels();
       check_identity();
       check_halt();
       check_resources();
@@ -176,8 +177,8 @@ class Diagnosis {
     }
     if (const std::string_view mismatch = info_.text("raft_identity_mismatch"); !mismatch.empty()) {
       add(Severity::kWarning, fmt::format("Identity mismatch: {}.", mismatch),
-          "No requests are sent there. If a shard has lost its data directories, restore it from a backup. Otherwise "
-          "correct the addresses, or stop the node that does not belong there.");
+          "No requests are sent there. Upgrade a shard that is too old. If a shard has lost its data directories, "
+          "restore it from a backup. Otherwise correct the addresses, or stop the node that does not belong there.");
     }
   }
 
@@ -255,6 +256,17 @@ class Diagnosis {
           fmt::format("This node has a degraded path to node {} ({}): {}.", member.id, member.address,
                       member.degraded_path),
           "Check the network between the two machines.");
+    }
+  }
+
+  void check_levels() {
+    const double required = info_.number("raft_required_level");
+    for (const Member& member : members_) {
+      if (member.level == 0 || member.level >= required) continue;
+      add(Severity::kWarning,
+          fmt::format("This node refuses node {} ({}), whose release has feature level {} instead of {}.", member.id,
+                      member.address, member.level, required),
+          "Upgrade that node.");
     }
   }
 

@@ -1,68 +1,63 @@
-// Tests behaviour that depends on an entry's feature level, and the conditions that keep the level from being raised.
+// Tests the feature level at which a leader writes: never below the floor, and never below an earlier entry.
 
 #include <gtest/gtest.h>
 
-#include <string>
-#include <utility>
-#include <vector>
+#include <cstdint>
 
-#include "tests/replica/lone_host.h"
+#include "server/replica/group/cluster_level.h"
+#include "tests/replica/story.h"
 
-namespace redraft::replica {
+namespace redraft::sim {
 namespace {
 
-TEST(FeatureLevel, IsHeldBackUntilTheOperatorLetsItRiseAndNeverFalls) {
-  Settings settings;
-  ASSERT_TRUE(settings.set("feature-level-max", "1").ok());
-  LoneHost host(std::move(settings));
-  host.settle();
-  Session& client = host.connect();
-  const auto ask = [&](const std::vector<std::string>& words) { return host.ask(client, request(words)); };
-  EXPECT_EQ(ask({"SET", "lock", "mine"}), "+OK\r\n");
-  EXPECT_TRUE(ask({"DELIFEQ", "lock", "mine"}).starts_with("-ERR unknown command"));
-  EXPECT_EQ(ask({"CONFIG", "SET", "feature-level-max", "0"}), "+OK\r\n");
-  EXPECT_EQ(ask({"SET", "lock", "mine"}), "+OK\r\n");
-  EXPECT_EQ(ask({"DELIFEQ", "lock", "mine"}), ":1\r\n");
-  EXPECT_EQ(ask({"CONFIG", "SET", "feature-level-max", "1"}), "+OK\r\n");
-  EXPECT_EQ(ask({"DELIFEQ", "lock", "mine"}), ":0\r\n");
+using commands::kFloorLevel;
+using commands::kNewestLevel;
+
+TEST(ClusterLevel, StartsAtTheFloorAndNeverFalls) {
+  replica::ClusterLevel level;
+  level.note(commands::kFirstLevel);
+  EXPECT_EQ(level.next(0, 0), kFloorLevel) << "with a member that was not heard";
+  EXPECT_EQ(level.next(kNewestLevel, commands::kFirstLevel), kFloorLevel);
+  EXPECT_EQ(level.next(kNewestLevel, 0), kNewestLevel);
+  level.note(kNewestLevel);
+  level.note(kFloorLevel);
+  EXPECT_EQ(level.next(kFloorLevel, kFloorLevel), kNewestLevel);
 }
 
-TEST(FeatureLevel, ScriptsChangeTheirEnvironmentAndLibrariesKeepTheirs) {
-  Settings settings;
-  ASSERT_TRUE(settings.set("feature-level-max", "2").ok());
-  LoneHost host(std::move(settings));
-  host.settle();
-  Session& client = host.connect();
-  const auto ask = [&](const std::vector<std::string>& words) { return host.ask(client, request(words)); };
-  const std::string script = "redis.call('set', 'k', 1) return {redis.REDIS_VERSION, rawget(_G, 'os') ~= nil}";
-  const std::string library = "#!lua name=l\nredis.register_function('f', function() return redis.REDIS_VERSION end)";
-  EXPECT_EQ(ask({"EVAL", script, "0"}), "*2\r\n$5\r\n7.2.5\r\n$-1\r\n");
-  EXPECT_EQ(ask({"EVAL", "return redis.pcall('waitaof', 0, 0, 0)", "0"}),
-            "-ERR This Redis command is not allowed from script\r\n");
-  EXPECT_EQ(ask({"FUNCTION", "LOAD", library}), "$1\r\nl\r\n");
-  EXPECT_EQ(ask({"CONFIG", "SET", "feature-level-max", "0"}), "+OK\r\n");
-  EXPECT_EQ(ask({"SET", "k", "v"}), "+OK\r\n");
-  EXPECT_EQ(ask({"EVAL", script, "0"}), "*2\r\n$5\r\n8.2.0\r\n:1\r\n");
-  EXPECT_EQ(ask({"FCALL", "f", "0"}), "$5\r\n7.2.5\r\n");
-  EXPECT_EQ(ask({"FUNCTION", "LOAD", "REPLACE", library}), "$1\r\nl\r\n");
-  EXPECT_EQ(ask({"FCALL", "f", "0"}), "$5\r\n8.2.0\r\n");
+class FeatureLevel : public ReplicaTest {
+ protected:
+  std::uint8_t level_after_a_write() {
+    await_leader();
+    EXPECT_EQ(Talker(*world_, leader().id()).ask({"SET", "k", "v"}), "+OK\r\n");
+    return leader().replica().store()->feature_level();
+  }
+  void hold_at(std::uint32_t level) {
+    for (std::uint64_t id = 1; id <= 3; ++id) world_->node(id).settings().values().feature_level_max = level;
+  }
+};
+
+TEST_F(FeatureLevel, IsHeldAtTheFloorUntilTheOperatorLetsItRise) {
+  Plan plan = plan_of(3);
+  plan.feature_level_max = commands::kFirstLevel;
+  begin(plan);
+  EXPECT_EQ(level_after_a_write(), kFloorLevel);
+  hold_at(0);
+  EXPECT_EQ(level_after_a_write(), kNewestLevel);
+  hold_at(kFloorLevel);
+  EXPECT_EQ(level_after_a_write(), kNewestLevel);
 }
 
-TEST(FeatureLevel, NewAclRulesAndPoliciesWaitForTheThirdLevel) {
-  Settings settings;
-  ASSERT_TRUE(settings.set("feature-level-max", "2").ok());
-  LoneHost host(std::move(settings));
-  host.settle();
-  Session& client = host.connect();
-  const auto ask = [&](const std::vector<std::string>& words) { return host.ask(client, request(words)); };
-  const std::string refused = "-ERR Error in ACL SETUSER modifier 'db=1': Syntax error\r\n";
-  EXPECT_EQ(ask({"ACL", "SETUSER", "u", "db=1"}), refused);
-  EXPECT_EQ(host.ask(client, "ACL SETUSER u on\r\nACL SETUSER u db=1\r\n"), "+OK\r\n" + refused) << "at apply";
-  EXPECT_TRUE(ask({"ACL", "SETUSER", "u", "+script|show"}).ends_with("Unknown command or category name in ACL\r\n"));
-  EXPECT_TRUE(ask({"CONFIG", "SET", "maxmemory-policy", "allkeys-lrm"}).ends_with("needs feature level 3\r\n"));
-  EXPECT_EQ(ask({"CONFIG", "SET", "feature-level-max", "0"}), "+OK\r\n");
-  EXPECT_EQ(ask({"ACL", "SETUSER", "u", "db=1", "+script|show"}), "+OK\r\n");
+// The next leader has applied nothing when it writes its first entry, and has not heard of the third member.
+TEST_F(FeatureLevel, StaysWhenAllNodesStopAndOneStaysDown) {
+  begin(3);
+  ASSERT_EQ(level_after_a_write(), kNewestLevel);
+  const std::uint64_t absent = follower();
+  for (std::uint64_t id = 1; id <= 3; ++id) world_->node(id).kill();
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    if (id != absent) world_->node(id).start();
+  }
+  EXPECT_EQ(level_after_a_write(), kNewestLevel);
 }
 
 }  // namespace
-}  // namespace redraft::replica
+}  // namespace redraft::sim

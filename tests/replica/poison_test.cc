@@ -283,13 +283,5 @@ TEST_F(Poison, NothingIsSkippedAutomaticallyAfterAReboot) {
   EXPECT_THAT(ask(1, {"INFO", "raft"}), HasSubstr("raft_halted_waits_for:operator\r\n"));
 }
 
-TEST_F(Poison, DebugPoisonNeedsTheThirdFeatureLevel) {
-  world_ = std::make_unique<World>(plan_of(1));
-  world_->node(1).settings().values().feature_level_max = 2;
-  world_->start_all();
-  await_leader();
-  EXPECT_THAT(ask(1, {"DEBUG", "POISON", "KILL"}), StartsWith("-ERR DEBUG POISON needs feature level 3"));
-}
-
 }  // namespace
 }  // namespace redraft::sim

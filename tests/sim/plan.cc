@@ -283,8 +283,7 @@ Plan draw_copies(std::uint64_t seed) {
 Plan draw_proxies(std::uint64_t seed) {
   Plan plan = seed % 2 == 0 ? draw_all(seed) : draw_crashes(seed);
   plan.proxied = true;
-  if (seed % 7 == 0) plan.feature_level_max = 3;  // the last level without sessions
-  if (seed % 7 == 1) plan.feature_level_max = 4;  // sessions have no budget
+  if (seed % 7 == 0) plan.feature_level_max = commands::kFloorLevel;
   for (const WorkloadKind kind : {WorkloadKind::kBank, WorkloadKind::kCompareAndSet, WorkloadKind::kRetries,
                                   WorkloadKind::kLargeReplies, WorkloadKind::kUniqueJobs}) {
     if (std::ranges::find(plan.workloads, kind) == plan.workloads.end()) plan.workloads.push_back(kind);

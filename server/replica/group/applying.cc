@@ -94,7 +94,7 @@ void Group::apply(const raft::Entry& entry) {
 void Group::apply_commands(const raft::Entry& entry) {
   Result<Payload> payload = read_payload(entry.payload.view());
   ensure(payload.ok(), "a committed entry has a payload that this version can read");
-  logged_clock_.note(payload->header.clock_ms);
+  note_logged(payload->header);
   if (planted::is(planted::Bug::kLocalClock)) payload->header.clock_ms = now_.wall_ms;
   if (planted::is(planted::Bug::kLocalRandom)) payload->header.seed += self_.node;
   const std::uint64_t changes_before = state_.store()->change_count();
@@ -149,6 +149,7 @@ void Group::swap_in_snapshot() {
   snapshots_.swapped_in(loaded->metadata);
   check_.audit().forget_digests();
   logged_clock_.note(state_.store()->clock_ms());  // `note` ignores the snapshot's clock if it is older
+  level_.note(state_.applied_level());
   log_.committed().drop_up_to(state_.applied());
   memory_.data_limit().note_applied(true);
   adopt_settings();

@@ -61,6 +61,8 @@ void Group::restore(Recovered& recovered) {
   memory_.data_limit().note_applied(true);
   poison_.start(recovered.restored, recovered.diverged, now_);
   clock_.set_wall_offset(logged_clock_.recover(*state_.store(), recovered.restored.entries));
+  level_.note(state_.applied_level());
+  for (const raft::Entry& entry : recovered.restored.entries) note_logged(entry);
   snapshots_.start(snapshot.index, recovered.log_bytes, recovered.log_room);
   check_.audit().start(now_.monotonic_us);
   // The repair of a copy is never abandoned, because a copy may lack more than the unsynced writes.
@@ -133,14 +135,20 @@ void Group::loaded(DiskDone done) {
   }
 }
 
-// A member that this node has not heard from since startup is assumed to support the level that the log already uses.
-// The level never decreases.
 std::uint8_t Group::feature_level() const {
-  const std::uint32_t held = settings_.values().feature_level_max;
-  const std::uint32_t wanted =
-      held == 0 ? commands::kNewestLevel : std::max<std::uint32_t>(held, state_.applied_level());
-  return static_cast<std::uint8_t>(
-      std::min({wanted, std::uint32_t{commands::kNewestLevel}, peers_.features(state_.applied_level())}));
+  if (level_.reached() == commands::kNewestLevel) return commands::kNewestLevel;
+  return level_.next(peers_.supported_level(), settings_.values().feature_level_max);
+}
+
+// A new leader continues from the newest clock and the highest level in its log.
+void Group::note_logged(const PayloadHeader& header) {
+  logged_clock_.note(header.clock_ms);
+  level_.note(header.feature_level);
+}
+
+void Group::note_logged(const raft::Entry& entry) {
+  if (entry.type == raft::EntryType::kConfiguration) return;
+  if (const Result<Payload> payload = read_payload(entry.payload.view())) note_logged(payload->header);
 }
 
 // Runs active expiry. Every node independently frees a slice of the keys that have expired by the applied clock, and a
@@ -239,7 +247,7 @@ PayloadHeader Group::own_header() {
   header.clock_ms = std::max(logged_clock_.newest_ms(), clock_.read_ms(now_));
   header.seed = next_seed();
   header.node = self_.node;
-  logged_clock_.note(header.clock_ms);
+  note_logged(header);
   return header;
 }
 
@@ -476,10 +484,9 @@ void Group::audit_reported(std::uint64_t node, std::uint64_t index, std::string 
 }
 
 void Group::receive(raft::Envelope envelope) {
-  // A new leader's clock continues from the newest clock in its log, so note the clocks of entries as they arrive.
-  // Check them all, because the last one may be a configuration entry, which has no clock.
+  // Every entry is noted, because the last one may be a configuration entry, which has no clock and no level.
   if (const auto* append = std::get_if<raft::AppendEntries>(&envelope.message)) {
-    for (const raft::Entry& entry : append->entries) logged_clock_.note(entry);
+    for (const raft::Entry& entry : append->entries) note_logged(entry);
     poison_.received(*append);
   }
   // A halted leader ignores ReadIndex requests: it may yet decide to skip a command that the follower's read would see.

@@ -10,6 +10,7 @@
 #include "raft/raft.h"
 #include "server/replica/disk/storage.h"
 #include "server/replica/group/archive_link.h"
+#include "server/replica/group/cluster_level.h"
 #include "server/replica/group/consistency_check.h"
 #include "server/replica/group/logged_clock.h"
 #include "server/replica/group/logical_clock.h"
@@ -99,7 +100,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   void expire_lazily();
   void take_snapshots(bool hurry);
   void serve_archive();
-  // Returns the feature level for the next entry: the highest one that every member supports.
+  [[nodiscard]] const ClusterLevel& level() const { return level_; }
+  // Returns the feature level for the next entry.
   [[nodiscard]] std::uint8_t feature_level() const override;
   [[nodiscard]] bool supports(Feature feature) const { return has(feature, feature_level()); }
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last sample.
@@ -308,6 +310,8 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
 
   void seed_users();
   [[nodiscard]] PayloadHeader own_header();
+  void note_logged(const PayloadHeader& header);
+  void note_logged(const raft::Entry& entry);
   [[nodiscard]] bool holds_term() const { return serving_leader_ && raft_leads() && !diverged(); }
   [[nodiscard]] bool leader_can_serve() const;
   void begin_term(const raft::Entry& entry);
@@ -348,6 +352,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   ReadMarks marks_;
   LogicalClock clock_;
   LoggedClock logged_clock_;
+  ClusterLevel level_;
   Snapshots snapshots_;
   ArchiveLink archive_link_{reads_, snapshots_};
   TicketKey ticket_key_{host_, settings_};

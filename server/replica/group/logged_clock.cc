@@ -37,10 +37,4 @@ std::int64_t LoggedClock::recover(const store::Store& store, const std::deque<ra
   return offset_ms;
 }
 
-void LoggedClock::note(const raft::Entry& entry) {
-  if (entry.type == raft::EntryType::kConfiguration) return;
-  const Result<Payload> payload = read_payload(entry.payload.view());
-  if (payload) note(payload->header.clock_ms);
-}
-
 }  // namespace redraft::replica

@@ -16,7 +16,6 @@ class LoggedClock {
   // Recovers the clock from the snapshot's store and the entries after it, and returns the newest wall clock offset in
   // them. The next leader may need both before these entries are applied.
   [[nodiscard]] std::int64_t recover(const store::Store& store, const std::deque<raft::Entry>& entries);
-  void note(const raft::Entry& entry);
   void note(std::uint64_t clock_ms) { newest_ms_ = std::max(newest_ms_, clock_ms); }
   [[nodiscard]] std::uint64_t newest_ms() const { return newest_ms_; }
 

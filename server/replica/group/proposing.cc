@@ -120,7 +120,7 @@ void Group::close_batch() {
   }
   ++statistics_.batches.total;
   statistics_.batched_commands.total += batch.writers.size();
-  logged_clock_.note(header.clock_ms);
+  note_logged(header);
   batch.index = log_.output().proposal->index;
   batch.term = log_.output().proposal->term;
   // In-flight batches at or after this index are from an earlier term and were truncated by another leader. Their

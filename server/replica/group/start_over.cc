@@ -25,6 +25,7 @@ void Group::start_over(const wal::Identity& identity) {
   construct_again(check_, host_, settings_, peers_, state_, log_);
   construct_again(poison_, host_, peers_, state_, log_);
   logged_clock_ = {};
+  level_ = {};
   pipeline_.forget_commit_index();
   later_.clear();
   raft_changes_ = {};

@@ -20,8 +20,7 @@ namespace {
 
 // The words of a directive in a file: several for those that take several, else one in quotes if it needs them.
 std::string file_line(const Directive& directive, const std::string& text) {
-  std::string line(directive.name == "feature-level-max" ? kDowngradePrefix : "");
-  line += directive.name;
+  const std::string line(directive.name);
   const auto needs_quotes = [](unsigned char c) { return c <= ' ' || c == '"' || c == '\'' || c == '\\' || c == '#'; };
   const bool plain = std::ranges::none_of(text, needs_quotes) && !text.empty();
   if (plain || (directive.is(Directive::kMultiArgument) && !text.empty())) return line + " " + text;

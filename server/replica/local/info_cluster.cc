@@ -80,6 +80,7 @@ void Info::raft() {
   number("raft_nodes", view_.members.size());
   number("raft_level", commands::kNewestLevel);
   number("raft_cluster_level", view_.applied_level);
+  number("raft_required_level", view_.required_level);
   std::size_t count = 0;
   for (const MemberView& member : view_.members) {
     field("raft_node" + std::to_string(count++),

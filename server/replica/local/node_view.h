@@ -162,6 +162,7 @@ struct NodeView {
   std::uint64_t snapshot_index = 0;
   std::uint64_t log_bytes = 0;
   std::uint64_t applied_level = 1;      // commands/feature_level.h
+  std::uint64_t required_level = 1;     // of the release of a member
   std::uint64_t proposed_level = 1;     // of the next entry that this node would propose
   std::uint64_t leader_contact_ms = 0;  // on a follower: since the leader was last heard
   std::uint64_t good_replicas = 0;      // on the leader, with min-replicas-to-write: the replicas that count for it

@@ -65,6 +65,7 @@ void Node::advance(Time now) {
   now_ = now;
   group_.advance();
   if (group_.applying()) return;
+  peers_.require_level(group_.level().reached());
   sample_statistics();
   if (now_.monotonic_us < last_status_us_ + kStatusInterval_us) return;
   last_status_us_ = now_.monotonic_us;

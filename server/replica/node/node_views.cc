@@ -221,6 +221,7 @@ void NodeViews::view_raft(local::NodeView& view) const {
   view.commit_index = node_.group().raft()->commit_index().value;
   view.applied_index = node_.group().state().applied().value;
   view.applied_level = node_.group().state().applied_level();
+  view.required_level = node_.group().level().reached();
   view.proposed_level = node_.group().feature_level();
   view.last_index = node_.group().raft()->last_index().value;
   view.snapshot_index = node_.group().snapshots().index().value;

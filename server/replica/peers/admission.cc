@@ -56,6 +56,15 @@ std::optional<Admission::Rejection> Admission::check_membership(const raft::Hand
   return Rejection{Refusal::kRemoved, "was removed from this cluster"};
 }
 
+std::string Admission::check_level(const raft::Handshake& peer) const {
+  if (peer.features.highest < required_level_) {
+    return fmt::format("must be upgraded: its release has feature level {}, and level {} is required",
+                       peer.features.highest, required_level_);
+  }
+  if (peer.features.lowest <= commands::kNewestLevel) return {};
+  return fmt::format("requires feature level {}, so this node must be upgraded", peer.features.lowest);
+}
+
 // Returns the link of another process that claims to be the same member, or null.
 const PeerLink* Admission::duplicate_of(const PeerLink& link) const {
   const std::string host = host_.remote_host(link.id);

@@ -7,6 +7,7 @@
 
 #include "raft/configuration.h"
 #include "raft/handshake.h"
+#include "server/commands/feature_level.h"
 #include "server/replica/host.h"
 #include "server/replica/peers/link_table.h"
 #include "wal/data_directory.h"
@@ -34,11 +35,15 @@ class Admission {
     committed_ = committed;
   }
   [[nodiscard]] const raft::Configuration& configuration() const { return configuration_; }
+  void require_level(std::uint8_t level) { required_level_ = level; }
+  [[nodiscard]] std::uint8_t required_level() const { return required_level_; }
 
   // Runs the handshake checks that need no authentication. Returns the reason for refusing, or an empty string.
   [[nodiscard]] std::string check_handshake(const raft::Handshake& peer) const;
   // Checks an authenticated peer against the Raft configuration.
   [[nodiscard]] std::optional<Rejection> check_membership(const raft::Handshake& peer) const;
+  // Checks that an authenticated peer's release can apply this group's entries. Returns an empty string if it can.
+  [[nodiscard]] std::string check_level(const raft::Handshake& peer) const;
   // Checks that an authenticated peer does not run on a copy of a member's data directory. Returns an empty string if
   // nothing indicates that.
   [[nodiscard]] std::string check_duplicate(const PeerLink& link);
@@ -57,6 +62,7 @@ class Admission {
   LinkTable& table_;
   raft::Configuration configuration_;
   raft::Configuration committed_;
+  std::uint8_t required_level_ = commands::kFloorLevel;
   std::map<std::uint64_t, std::map<std::string, Copy>> copies_;  // by node, then by address and boot number
 };
 

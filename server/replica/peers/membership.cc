@@ -133,10 +133,10 @@ void Membership::settle_clients(const raft::Raft& raft) {
 
 void Membership::settle_meets(const raft::Raft& raft) {
   std::erase_if(meets_, [&](const Meet& meet) {
-    if (meet.other_group || meet.reason.ends_with(kPeerLacksShards)) {
+    if (meet.other_group || meet.reason.ends_with(kOtherGroupTooOld)) {
       channel_.drop_contact(meet.contact);
       meet.other_group ? meet_group_(meet.session, meet.address)
-                       : node_.answer_change(meet.session, std::string(kShardsNotSupported));
+                       : node_.answer_change(meet.session, std::string(kGroupTooOld));
       return true;
     }
     const bool known =

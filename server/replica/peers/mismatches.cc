@@ -26,10 +26,11 @@ void Mismatches::note(Mismatch mismatch) {
   if (known != all_.end()) {
     *known = std::move(mismatch);
   } else if (all_.size() < kMismatchesMax) {
-    host_.log(LogLevel::kWarning,
-              fmt::format("Identity mismatch: {}. Check whether its data directory was emptied or replaced, or its "
-                          "address was given to another node",
-                          mismatch.text()));
+    const std::string_view advice =
+        mismatch.reason == kBelowFloor
+            ? ""
+            : ". Check whether its data directory was emptied or replaced, or its address was given to another node";
+    host_.log(LogLevel::kWarning, fmt::format("Identity mismatch: {}{}", mismatch.text(), advice));
     all_.push_back(std::move(mismatch));
     has_news_ = true;
   }

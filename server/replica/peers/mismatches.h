@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/commands/feature_level.h"
 #include "server/replica/host.h"
 
 namespace redraft::replica {
@@ -36,6 +37,8 @@ class Mismatches {
 
   static constexpr std::string_view kOtherGroup = "belongs to another cluster or shard";
   static constexpr std::string_view kOtherSecret = "has a different cluster-secret";
+  static constexpr std::string_view kBelowFloor = "is below feature level 6, so its shard must be upgraded";
+  static_assert(commands::kFloorLevel == 6, "kBelowFloor names the floor");
 
   explicit Mismatches(Host& host) : host_(host) {}
 

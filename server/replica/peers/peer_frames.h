@@ -46,7 +46,7 @@ inline constexpr std::uint64_t kShardLinkPurpose = 1;  // the link is one betwee
 inline constexpr std::uint64_t kMeetPurpose = 2;       // it becomes one if the peer belongs to another group
 inline constexpr std::uint64_t kServingLeader = 3;     // within a group, with the proof: the sender serves as leader
 
-// The reason for refusing a node of another group that runs an older release.
-inline constexpr std::string_view kPeerLacksShards = "belongs to another cluster, and its release has no shards";
+// The reason for refusing a node of another group that runs a release below the floor of feature levels.
+inline constexpr std::string_view kOtherGroupTooOld = "belongs to another cluster, and its release is too old";
 
 }  // namespace redraft::replica

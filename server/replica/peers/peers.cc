@@ -395,14 +395,26 @@ std::optional<Peers::Announcement> Peers::announced(std::uint64_t node) const {
   return Announcement{peer->second.incarnation, peer->second.address, peer->second.hostname};
 }
 
-std::uint32_t Peers::features(std::uint32_t unheard) const {
+std::uint32_t Peers::supported_level() const {
   std::uint32_t all = commands::kNewestLevel;
   for (const raft::Member& member : admission_.configuration().members()) {
     if (member.id.value == identity_.node_id) continue;
-    const auto peer = table_.peers.find(member.id.value);
-    all = std::min(all, peer == table_.peers.end() || peer->second.features == 0 ? unheard : peer->second.features);
+    const Peer* const peer = table_.peer(member.id.value);
+    all = std::min(all, peer == nullptr ? 0 : peer->features);
   }
   return all;
+}
+
+void Peers::require_level(std::uint8_t level) {
+  if (level == admission_.required_level()) return;
+  admission_.require_level(level);
+  for (const LinkId id : table_.ids()) {
+    PeerLink* const link = table_.find(id);
+    if (link == nullptr || !link->proven || link->between_shards) continue;
+    if (const std::string reason = admission_.check_level(link->peer); !reason.empty()) {
+      refuse(*link, Refusal::kOther, reason);
+    }
+  }
 }
 
 Peers::View Peers::view(std::uint64_t node) const {

@@ -134,9 +134,10 @@ class Peers {
   };
   [[nodiscard]] std::optional<Announcement> announced(std::uint64_t node) const;
 
-  // Returns the highest feature level that all members support (commands/feature_level.h). A member that has sent no
-  // handshake since this node started is assumed to support the level `unheard`.
-  [[nodiscard]] std::uint32_t features(std::uint32_t unheard) const;
+  // Returns the highest feature level that all members support, or 0 unless each has sent a handshake to this process.
+  [[nodiscard]] std::uint32_t supported_level() const;
+  // Refuses the nodes whose release lacks this feature level, also on the links that are open.
+  void require_level(std::uint8_t level);
 
   struct View {
     bool up = false;

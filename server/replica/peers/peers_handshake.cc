@@ -35,7 +35,7 @@ bool is_same_proof(std::string_view proof, std::string_view expected) {
 
 void Peers::send_handshake(PeerLink& link, bool with_proof) {
   raft::Handshake own;
-  own.features.highest = commands::kNewestLevel;
+  own.features = {admission_.required_level(), commands::kNewestLevel};
   own.cluster_id = cluster_hex(identity_);
   own.group = link_purpose(link);
   own.node = raft::NodeId{identity_.node_id};
@@ -202,6 +202,12 @@ void Peers::receive_proof(PeerLink& link, std::string_view bytes, Time now) {
   link.proven = true;
   if (const auto rejection = admission_.check_membership(*peer)) {
     return refuse(link, rejection->code, rejection->reason);
+  }
+  if (const std::string reason = admission_.check_level(*peer); !reason.empty()) {
+    // INFO shows the level of a refused member, from which `status` tells why it is down.
+    if (admission_.configuration().contains(peer->node))
+      table_.peers[peer->node.value].features = peer->features.highest;
+    return refuse(link, Refusal::kOther, reason);
   }
   if (const std::string reason = admission_.check_duplicate(link); !reason.empty()) {
     return refuse(link, Refusal::kOther, reason);

@@ -27,8 +27,8 @@ bool Peers::receive_shard_hello(PeerLink& link) {
     send_handshake(link, true);
     return true;
   }
-  if (link.dialled_node >= kContactBase && other_group && !has(Feature::kShards, peer.features.highest)) {
-    refuse(link, std::string(kPeerLacksShards));
+  if (link.dialled_node >= kContactBase && other_group && peer.features.highest < commands::kFloorLevel) {
+    refuse(link, std::string(kOtherGroupTooOld));
     return true;
   }
   if (link.dialled_node < kShardDialBase && peer.group.value != kShardLinkPurpose && !link.between_shards) return false;

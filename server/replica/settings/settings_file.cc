@@ -14,6 +14,7 @@
 #include <system_error>
 
 #include "base/hex.h"
+#include "server/commands/feature_level.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/settings/config_files.h"
 #include "server/replica/settings/secrets.h"
@@ -283,8 +284,7 @@ Status SettingsFile::load_text(std::string_view text) {
   std::size_t begin = 0;
   while (begin <= text.size()) {
     const std::size_t end = std::min(text.find('\n', begin), text.size());
-    const std::string_view whole = trimmed(text.substr(begin, end - begin));
-    const std::string_view line = directive_text(whole);
+    const std::string_view line = directive_text(text.substr(begin, end - begin));
     begin = end + 1;
     ++number;
     if (line.empty()) continue;
@@ -297,11 +297,6 @@ Status SettingsFile::load_text(std::string_view text) {
     const std::string message = apply(*words, number, fatal);
     if (fatal) return *fatal;
     if (!message.empty()) return fatal_error(message, number, line);
-    if (line == whole && words->front() == "feature-level-max" && seen_.insert("plain feature-level-max").second) {
-      warnings_.emplace_back(
-          "Release 76a1af7 does not start with a 'feature-level-max' line. In a file, write '#! feature-level-max N', "
-          "which that release reads as a comment");
-    }
   }
   --depth_;
   return Done{};
@@ -435,6 +430,11 @@ Status SettingsFile::finish() {
           "appendfsync is not 'always': acknowledged writes can be lost if a majority of the machines lose power at "
           "about the same time");
     }
+  }
+  if (values.feature_level_max != 0 && values.feature_level_max < commands::kFloorLevel) {
+    warnings_.push_back(
+        fmt::format("'feature-level-max {}' counts as {}, the lowest level at which this release serves",
+                    values.feature_level_max, commands::kFloorLevel));
   }
   if (values.read_mode == ReadMode::kStale) {
     warnings_.push_back("read-mode is 'stale': reads may miss writes that were acknowledged");

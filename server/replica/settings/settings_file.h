@@ -19,8 +19,7 @@ namespace redraft::replica {
 // The largest ACL file, and the largest configuration with all that it includes.
 inline constexpr std::size_t kTextFileMax = std::size_t{64} << 20;
 
-// Releases before e6c4ab9 refuse to start with a feature-level-max line, which is meant to keep a downgrade possible.
-// So this directive, and no other, may follow a prefix that makes the line a comment for them.
+// The manual of release 0.6.0 puts this prefix before feature-level-max, so such a line is no comment.
 inline constexpr std::string_view kDowngradePrefix = "#! ";
 // The directive and its arguments in a line of a file; empty for a blank line or a comment.
 [[nodiscard]] std::string_view directive_text(std::string_view line);

@@ -9,10 +9,9 @@ void with_followers(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
 }
 
-// Below feature level 4, a proxy port gives writes ids instead of using sessions.
-void with_write_ids(Random&, ShardPlan& plan) {
+void with_previous_level(Random&, ShardPlan& plan) {
   plan.nodes_per_shard = 3;
-  plan.feature_level_max = 3;
+  plan.feature_level_max = commands::kFloorLevel;
 }
 
 void with_stubborn_leaders(Random&, ShardPlan& plan) {
@@ -112,7 +111,7 @@ std::span<const Scenario> scenarios() {
       {"returning-majority", 1, play_returning_majority, {}, with_one_shard},
       {"failover", 1, play_failover, {kReplyDroppedUnconfirmed, kReadResentAfterWrite}, with_followers},
       {"sharded-failover", 2, play_failover, {}, with_followers},
-      {"failover-with-ids", 2, play_failover, {}, with_write_ids},
+      {"failover-at-previous-level", 2, play_failover, {}, with_previous_level},
       {"broken-links",
        1,
        play_broken_links,

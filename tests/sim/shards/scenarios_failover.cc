@@ -23,10 +23,6 @@ namespace {
 constexpr int kFailovers = 5;
 constexpr std::size_t kUnansweredMax = 40;  // of a client, before it sends another pipeline
 
-bool uses_sessions(const ShardPlan& plan) {
-  return plan.feature_level_max == 0;
-}
-
 // Generates one client's requests, and runs each on the reference store to get its reply.
 class Worker {
  public:
@@ -42,7 +38,6 @@ class Worker {
   }
 
   void send_pipeline() {
-    if (!uses_sessions(cluster_.plan)) return send_single_write();
     if (client.unanswered() > (random_.chance(1, 3) ? kUnansweredMax : 0)) return;
     for (std::uint64_t left = random_.between(1, depth_max_); left > 0; --left) add_request();
     client.flush();
@@ -79,13 +74,6 @@ class Worker {
                                        Command{"LRANGE", tag + "list", "-2", "-1"},
                                        Command{"MGET", tag + "count", any_tag() + "count"}};
     return reads[random_.below(reads.size())];
-  }
-
-  // The ids that precede feature level 4 do not cover every pipeline.
-  void send_single_write() {
-    if (client.unanswered() != 0) return;
-    add(draw_write(any_tag()));
-    client.flush();
   }
 
   void add_request() {
@@ -189,7 +177,7 @@ class FailoverRun {
     for (int round = 0; round < kFailovers; ++round) {
       Shard& shard = *stage_.shuffled_shards()[0];
       if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) fail_while_idle(shard);
-      if (cluster_.shards().size() > 1 && uses_sessions(cluster_.plan) && stage_.random.chance(1, 3)) move_busy_slot();
+      if (cluster_.shards().size() > 1 && stage_.random.chance(1, 3)) move_busy_slot();
       work_for(stage_.random.skewed(2'000, 30'000));
       if (victims_ == Victims::kLinks) disturb_links();
       if (victims_ == Victims::kAnyNode && stage_.random.chance(1, 4)) disturb_links();

@@ -242,7 +242,7 @@ bool ProxyProofs::any_shard_lacks(Feature feature) const {
 std::vector<protocol::Identity> ProxyProofs::list_identities() const {
   const ShardNetwork::Identity own = shard_network_.identity_of(store::kNoShard);
   if (own.text.empty()) return {};
-  std::vector<protocol::Identity> identities{{own.text, group_.state().applied_level()}};
+  std::vector<protocol::Identity> identities{{own.text, group_.level().reached()}};
   for (const ShardId shard : shard_network_.shards()) {
     const ShardNetwork::Identity other = shard_network_.identity_of(shard);
     const std::optional<ShardNetwork::Endpoint> leader = shard_network_.leader_of(shard);

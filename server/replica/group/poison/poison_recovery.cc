@@ -218,7 +218,7 @@ HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
   all_members_agree_ = false;
   // An operator may force a skip while a member is down, but not while a member is known to run an older release.
   constexpr std::uint8_t kNeededLevel = first_level_with(Feature::kPoisonRecovery);
-  operator_may_skip_ = has(Feature::kPoisonRecovery, std::min(allowed_level, peers_.features(kNeededLevel)));
+  operator_may_skip_ = has(Feature::kPoisonRecovery, allowed_level);
   if (!halted()) return HaltWait::kNothing;
   if (!members_past_halt(kNeededLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
   if (lacks_memory()) return HaltWait::kMemory;

@@ -20,7 +20,8 @@ ShardNetwork::Identity LinkIdentity::of(ShardId shard) const {
   }
   const ShardDescription* const description = map_.find(shard);
   if (description == nullptr || !map_.attached()) return {};
-  return {text(shard, description->group), description->level};
+  // A stored description may have an older level than the shard, until the shard describes itself again.
+  return {text(shard, description->group), std::max<std::uint32_t>(description->level, commands::kFloorLevel)};
 }
 
 // The leader of a copy with a later epoch is believed before its description has arrived.
@@ -38,6 +39,13 @@ bool LinkIdentity::may_relay(const ShardLinks::Event& event) const {
 
 ShardEnvelope LinkIdentity::checked(const ShardLinks::Event& event, const ShardEnvelope& received) const {
   const auto target = routes_.target_of(event.dialled);
+  if (received.level < commands::kFloorLevel) {
+    // Only a leader's level is reported, because a follower of release 0.6.0 names a lower one while it replays its
+    // log.
+    const ShardDescription* const shard = target && !target->is_relay ? map_.find(target->destination) : nullptr;
+    if (shard != nullptr && received.term != 0) note(*shard, target->address, Mismatches::kBelowFloor);
+    return {.kind = ShardEnvelope::Kind::kWrongShard, .level = received.level};
+  }
   if (!target || planted::is(planted::Bug::kLinkWithoutIdentity)) return received;
   const auto& [destination, address, is_relay] = *target;
   if (is_relay) return may_relay(event) ? received : ShardEnvelope{.kind = ShardEnvelope::Kind::kWrongShard};

@@ -16,7 +16,8 @@ class LinkIdentity {
 
   [[nodiscard]] ShardNetwork::Identity of(ShardId shard) const;
 
-  // Returns the envelope as it may be acted on. Whatever a dialled node of the wrong group says becomes kWrongShard.
+  // Returns the envelope as it may be acted on. Whatever a dialled node of the wrong group says becomes kWrongShard,
+  // and so does whatever a group below the floor of feature levels says.
   [[nodiscard]] ShardEnvelope checked(const ShardLinks::Event& event, const ShardEnvelope& received) const;
   // Returns false for a message or request from another cluster, or from a copy of a shard that was replaced.
   [[nodiscard]] bool admits(const ShardLinks::Event& event, const ShardEnvelope& received) const;

@@ -137,7 +137,6 @@ void ShardCalls::add_handler(RequestId id, Handler handler) {
 
 void ShardCalls::serve(ShardChannel channel, std::string_view request, const Answer& answer) {
   if (channel == ShardChannel::kMembership) {
-    if (!group_.supports(Feature::kShards)) return answer(CallReply::failed(kShardsNotSupported));
     // A new group logs its initial slots before its initial users.
     if (group_.state().store()->users().empty()) return answer(CallReply::retry("the group is still starting"));
   } else {

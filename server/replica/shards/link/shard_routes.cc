@@ -113,9 +113,9 @@ void ShardRoutes::link_down(std::uint64_t dialled) {
 void ShardRoutes::status(std::uint64_t dialled, const ShardEnvelope& status) {
   const auto [route, path] = path_of(dialled);
   if (route == nullptr) return;
-  if (status.kind == ShardEnvelope::Kind::kWrongShard) return link_down(dialled);
   const bool is_direct = path == &route->direct;
-  if (is_direct) route->level = status.level;
+  if (is_direct && status.level != 0) route->level = status.level;
+  if (status.kind == ShardEnvelope::Kind::kWrongShard) return link_down(dialled);
   if (status.kind == ShardEnvelope::Kind::kLeader) {
     if (is_direct) route->term = std::max(route->term, status.term);
     return confirm(*path);

@@ -35,7 +35,6 @@ ShardCalls::Answer AdminCommands::when_visible(ShardCalls::Condition visible, co
 // ---- Joining
 
 void AdminCommands::meet(const MemberAddress& address, Cause cause, const Finish& finish) {
-  if (!group_.supports(Feature::kShards)) return finish_later(finish, std::string(kShardsNotSupported));
   calls_.repeat({ShardRoutes::kOwnGroup, control::Meet{to_text(address), cause}},
                 [this, finish](const CallReply& reply) {
                   const auto visible = [this, group = reply.text] {

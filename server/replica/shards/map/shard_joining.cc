@@ -80,7 +80,7 @@ void ShardJoining::meet(const control::Meet& request, const Answer& answer) {
   const auto decide_by = [this, at = *address, destination, cluster, cause = request.cause,
                           answer](const CallReply& reply) {
     const std::uint32_t level = router_.routes().level_of(destination);
-    if (level != 0 && !has(Feature::kShards, level)) return answer(CallReply::failed(kShardsNotSupported));
+    if (level != 0 && level < commands::kFloorLevel) return answer(CallReply::failed(kGroupTooOld));
     if (reply.is_failed()) return answer(reply);
     if (!reply.is_done()) {
       return answer(CallReply::retry(fmt::format("no leader answers for the node at {}", to_text(at))));
