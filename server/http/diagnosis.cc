@@ -47,7 +47,6 @@ std::string advice_for_halt(std::string_view waits_for) {
   if (waits_for == "snapshot")
     return "No action is needed: the node fetches the snapshot of a member that has applied the command.";
   if (waits_for == "members") return "Start the nodes that are down. The command is skipped once all have reported.";
-  if (waits_for == "upgrade") return "Upgrade all members, and unset feature-level-max.";
   if (waits_for == "operator") {
     return "The command may have been acknowledged. Remove the cause and restart the nodes, or run CLUSTER POISON "
            "SHOW.";

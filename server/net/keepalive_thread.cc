@@ -81,7 +81,7 @@ void KeepaliveThread::send_last_frame(std::string_view frame) {
 void KeepaliveThread::serve_last_frame() {
   std::vector<replica::Keepalive> frames;
   for (const replica::Keepalive& keepalive : keepalives_) {
-    if (keepalive.takes_poison_reads) frames.push_back({keepalive.link, std::string(last_frame)});
+    frames.push_back({keepalive.link, std::string(last_frame)});
   }
   if (network_.try_send_keepalives(frames)) last_frame_is_due = false;
 }

@@ -55,7 +55,6 @@ struct LinkId {
 struct Keepalive {
   LinkId link;
   std::string header;
-  bool takes_poison_reads = false;  // the peer's release knows the frame of RunningRead::blame
 };
 
 struct PeerAddress {

@@ -16,13 +16,11 @@ enum class HaltWait : std::uint8_t {
   kMembers,   // a member that may have received the command has not reported that it is halted too
   kSnapshot,  // another member has applied the entry, and its snapshot is being fetched
   kOperator,  // a client may have received the command's reply, so an operator must decide
-  kUpgrade,   // a member's release, or feature-level-max, is below feature level 3
   kMemory,    // this node runs out of memory, for which no single command is to blame
 };
 
 [[nodiscard]] inline std::string_view name_of(HaltWait wait) {
-  constexpr std::array<std::string_view, 7> kNames{"nothing",  "leader",  "members", "snapshot",
-                                                   "operator", "upgrade", "memory"};
+  constexpr std::array<std::string_view, 6> kNames{"nothing", "leader", "members", "snapshot", "operator", "memory"};
   return kNames[static_cast<std::size_t>(wait)];
 }
 

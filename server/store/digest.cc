@@ -67,12 +67,12 @@ std::uint64_t units_of(const Key& key) {
 
 }  // namespace
 
-std::string Store::digest(Breather& breather, bool with_replies, OwnRecords counted) const {
+std::string Store::digest(Breather& breather, OwnRecords counted) const {
   Digest digest;
   for (std::uint32_t db = 0; db < database_count(); ++db) {
     for_each_key(db, breather, [&](const Key& key) { digest.add(describe(db, key, true, breather)); });
   }
-  digest.add(describe_rest(with_replies, /*with_origin=*/false, counted));
+  digest.add(describe_rest(/*with_replies=*/false, /*with_origin=*/false, counted));
   return digest.hex();
 }
 

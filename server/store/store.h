@@ -400,8 +400,8 @@ class Store {
   static constexpr std::size_t kWalkPiece = std::size_t{512} << 10;
   static constexpr std::size_t kWalkSlice = std::size_t{256} << 10;
 
-  // ---- Digest of everything replicated, equal on all nodes at one index: 40 hex digits. Options mimic old releases.
-  [[nodiscard]] std::string digest(Breather& breather, bool with_replies = false, OwnRecords counted = {}) const;
+  // ---- Digest of everything replicated, equal on all nodes at one index: 40 hex digits.
+  [[nodiscard]] std::string digest(Breather& breather, OwnRecords counted = {}) const;
   [[nodiscard]] std::string digest_of(std::uint32_t db, std::string_view name) const;
 
   // ---- Audit: the same a range at a time, in bounded work (architecture, section 6). The ranges of keys from

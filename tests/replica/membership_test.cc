@@ -94,17 +94,13 @@ TEST(MemberRules, CaughtUpByAShortRound) {
 
 TEST(PeerStatus, IsReadByOlderAndByNewerNodes) {
   const PeerStatus status{.wall_ms = 1, .applied_index = 2, .clock_ms = 3, .unapplied_bytes = ~std::uint64_t{0}};
-  std::string first;
-  append_status(first, status, 1);
-  EXPECT_EQ(first.size(), 24U) << "the first version takes no other size";
-  EXPECT_EQ(read_status(first)->clock_ms, 3U);
-  EXPECT_EQ(read_status(first)->unapplied_bytes, 0U);
   std::string later;
-  append_status(later, status, first_level_with(Feature::kLongPeerStatus) + 1);
+  append_status(later, status);
   EXPECT_EQ(read_status(later)->applied_index, 2U);
   EXPECT_EQ(read_status(later)->unapplied_bytes, status.unapplied_bytes);
   EXPECT_EQ(read_status(later + "fields of a later version")->unapplied_bytes, status.unapplied_bytes);
-  EXPECT_FALSE(read_status(first.substr(1)));
+  EXPECT_EQ(read_status(later.substr(0, 24))->unapplied_bytes, 0U);
+  EXPECT_FALSE(read_status(later.substr(0, 23)));
 }
 
 TEST(OwnAddress, IsOneOfBindThatOthersCanUse) {

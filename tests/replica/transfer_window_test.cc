@@ -15,15 +15,13 @@ constexpr std::uint64_t kPiece = TransferWindow::kPieceBytes;
 
 struct Link {
   std::uint64_t loss_percent = 0;
-  std::uint32_t window_max = TransferWindow::kPiecesMax;
   std::uint64_t received_before = 0;
 };
 
 // Returns the offsets of all reads that the window allows now.
-std::vector<std::uint64_t> begin_reads(TransferWindow& window, std::uint32_t window_max = TransferWindow::kPiecesMax,
-                                       std::uint64_t unsent_bytes = 0) {
+std::vector<std::uint64_t> begin_reads(TransferWindow& window, std::uint64_t unsent_bytes = 0) {
   std::vector<std::uint64_t> offsets;
-  while (const auto offset = window.begin_read(window_max, unsent_bytes)) offsets.push_back(*offset);
+  while (const auto offset = window.begin_read(unsent_bytes)) offsets.push_back(*offset);
   return offsets;
 }
 
@@ -37,11 +35,11 @@ int round_trips(const Link& link, std::uint64_t seed) {
   for (; received < kPieces && trips < 100'000; ++trips) {
     window.check_timeout(now_us);
     std::vector<std::uint64_t> in_flight;
-    for (const std::uint64_t offset : begin_reads(window, link.window_max)) {
+    for (const std::uint64_t offset : begin_reads(window)) {
       EXPECT_TRUE(window.end_read(offset, kPieces * kPiece, now_us));
       in_flight.push_back(offset / kPiece);
     }
-    EXPECT_LE(in_flight.size(), link.window_max);
+    EXPECT_LE(in_flight.size(), TransferWindow::kPiecesMax);
     now_us += 20'000;
     for (const std::uint64_t offset : in_flight) {
       EXPECT_LT(offset, kPieces);
@@ -62,7 +60,7 @@ TEST(TransferWindow, GrowsToItsLimit) {
 TransferWindow after_deliveries(std::uint64_t piece_us) {
   TransferWindow window;
   for (std::uint64_t i = 0; i < 64; ++i) {
-    EXPECT_TRUE(window.end_read(window.begin_read(1, 0).value(), kPieces * kPiece, i * piece_us));
+    EXPECT_TRUE(window.end_read(window.begin_read(0).value(), kPieces * kPiece, i * piece_us));
     window.answered((i + 1) * kPiece, (i + 1) * piece_us);
   }
   return window;
@@ -75,7 +73,7 @@ TEST(TransferWindow, ReadsTheWholeWindowAheadForAFastLink) {
 
 TEST(TransferWindow, QueuesTwoPiecesForASlowLink) {
   TransferWindow window = after_deliveries(200'000);
-  EXPECT_EQ(begin_reads(window, TransferWindow::kPiecesMax, 2 * kPiece).size(), 0U);
+  EXPECT_EQ(begin_reads(window, 2 * kPiece).size(), 0U);
   EXPECT_EQ(begin_reads(window).size(), 2U);
 }
 
@@ -87,10 +85,6 @@ TEST(TransferWindow, DropsTheReadsThatARewindHasOvertaken) {
   EXPECT_EQ(begin_reads(window), std::vector{offsets[0]});
   for (std::size_t i = 1; i < offsets.size(); ++i) EXPECT_FALSE(window.end_read(offsets[i], kPieces * kPiece, 72'000));
   EXPECT_TRUE(window.end_read(offsets[0], kPieces * kPiece, 73'000));
-}
-
-TEST(TransferWindow, SendsOnePieceAtATimeToEarlierReleases) {
-  EXPECT_EQ(round_trips({.window_max = 1}, 1), kPieces);
 }
 
 TEST(TransferWindow, ResumesAtTheReceiversPosition) {

@@ -54,9 +54,7 @@ class Events final : public store::Observer {
   [[nodiscard]] bool work_is_left() const { return !relayed_.empty(); }
 
   // Returns true if the messages of proxied clients go through the log.
-  [[nodiscard]] bool logs_messages() const {
-    return settings_.values().logs_publish && group_.supports(Feature::kLoggedMessages);
-  }
+  [[nodiscard]] bool logs_messages() const { return settings_.values().logs_publish; }
   // Returns true if the client gets every such message, and may miss relayed ones without being told.
   [[nodiscard]] bool has_guarantee(const Session& session) const {
     return session.proxy.cursor() != nullptr && logs_messages();

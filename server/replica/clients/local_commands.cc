@@ -151,7 +151,7 @@ Result<std::vector<std::string>> LocalCommands::cluster_change(Session& session,
                           command.id == CommandId::kAclLoad || command.id == CommandId::kConfigSet ||
                           (command.id == CommandId::kDebug && commands::equals_ignoring_case(arguments[1], "poison"));
   std::vector<std::string> change;
-  if (!may_change || state_.store() == nullptr || !group_.supports(Feature::kConfigInTransactions)) return change;
+  if (!may_change || state_.store() == nullptr) return change;
   std::string unread;
   resp::Writer reply(unread, resp::Writer::Protocol::kResp2);
   local::LocalContext context{actions_, session, arguments, reply, command, true, &change};

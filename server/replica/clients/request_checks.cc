@@ -19,7 +19,7 @@ constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset
 constexpr std::string_view kLoadingInfo = "# Persistence\r\nloading:1\r\n";
 
 bool is_above_level(const Command& command, const Group& group) {
-  return command.level > commands::kFirstLevel && command.level > group.feature_level();
+  return command.level > commands::kFloorLevel && command.level > group.feature_level();
 }
 
 // Detects cross-protocol scripting, as Redis does. A browser that was tricked into posting a form to this port sends

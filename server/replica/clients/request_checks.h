@@ -48,7 +48,7 @@ class RequestChecks {
   [[nodiscard]] bool passes_in_run(const Session& session, const commands::Command& command,
                                    Arguments arguments) const {
     return commands::arity_fits(command, arguments.size()) &&
-           (command.level == commands::kFirstLevel || command.level <= group_.feature_level()) &&
+           (command.level <= commands::kFloorLevel || command.level <= group_.feature_level()) &&
            (!session.login.restricted || users_.allows(session, command, arguments, state_.acl_databases(session.db)));
   }
 

@@ -19,7 +19,7 @@ void ScriptInputSource::log_changes() {
   if (std::exchange(surveyed_us_, now_.monotonic_us) != now_.monotonic_us || present.memory_bytes == 0) {
     survey_members(present);
   }
-  if (present == logged_ || !group_.supports(Feature::kScriptInputs)) return;
+  if (present == logged_) return;
   const Values before = std::exchange(logged_, present);
   const std::string own = own_.changes_since(before.own_version, group_.state().breather());
   const std::string home = home_.changes_since(before.home_version, group_.state().breather());
@@ -43,7 +43,7 @@ void ScriptInputSource::survey_members(Values& values) {
 
 bool script_may_count_subscribers(Group& group, const commands::Command& command,
                                   std::span<const std::string_view> arguments) {
-  if (!commands::is_script_call(command) || !group.state().has(Feature::kScriptInputs)) return false;
+  if (!commands::is_script_call(command)) return false;
   const RunningRead compiling(group.poison().reads(), command.id, 0, arguments);
   if (compiling.refused()) return false;
   std::string unread;

@@ -38,9 +38,7 @@ bool Group::may_apply() {
 
 void Group::recover_from_poison() {
   if (raft() == nullptr || removed_) return;
-  const std::uint32_t held = settings_.values().feature_level_max;
-  const PoisonRecovery::Actions actions =
-      poison_.turn(now_, held == 0 ? commands::kNewestLevel : std::max<std::uint32_t>(held, state_.applied_level()));
+  const PoisonRecovery::Actions actions = poison_.turn(now_);
   if (actions.propose && !installing_) propose_skip(*actions.propose);
   if (actions.fetch_from != 0) snapshots_.fetch(actions.fetch_from, raft::LogIndex{poison_.halted_at().index});
   if (actions.transfer_to != 0) feed(raft::TransferLeadership{raft::NodeId{actions.transfer_to}});

@@ -268,15 +268,11 @@ void Group::seed_if_bootstrapping() {
   bootstrapping_ = false;
   seeding_ = true;
   if (*settings_.find("initial-slots") == "none") {
-    if (supports(Feature::kShards)) {
-      log(commands::CommandId::kShardMap, {encode_map_change(map_change::StartWithoutSlots{})});
-    } else {
-      host_.log(LogLevel::kWarning, "Ignoring initial-slots none: it requires feature level 3 on all members");
-    }
+    log(commands::CommandId::kShardMap, {encode_map_change(map_change::StartWithoutSlots{})});
   }
   std::map<std::string, std::string> all;
   settings_.match("*", all);
-  const std::string password = all["requirepass"] = local::hashed_requirepass(settings_.values().require_pass);
+  all["requirepass"] = local::hashed_requirepass(settings_.values().require_pass);
   std::vector<std::string_view> arguments{"0"};
   for (const auto& [name, text] : all) {
     const Directive& directive = *find_directive(name);
@@ -287,13 +283,6 @@ void Group::seed_if_bootstrapping() {
   const std::string level = std::to_string(commands::kNewestLevel);
   arguments.insert(arguments.end(), {kDefaultsLevel, level});
   log({.id = commands::CommandId::kSetSetting}, arguments);
-  // The entry has a lower level until all members have connected. The hashed form then counts as the password itself,
-  // so the same entry sets the real one.
-  if (!password.empty()) {
-    std::vector<std::string> change = default_password_change(password, first_level_with(Feature::kHashedRequirepass));
-    change.insert(change.begin(), "0");
-    log(commands::CommandId::kChangeUsers, change);
-  }
   seed_users();
 }
 
@@ -359,15 +348,14 @@ void Group::audit() {
 }
 
 // Once a second, the leader checks the offset between the wall clocks and the expiry clock, and logs a new offset if
-// needed. No offset is proposed while a node of the first release is a member, because that node ignores the offset and
-// would compute different expiry times.
+// needed.
 void Group::follow_wall_clocks() {
   // During replay the store may have an older offset than the one that was recovered from the log.
   if (!leading() || state_.replaying() || now_.monotonic_us < wall_clocks_checked_us_ + kCheckInterval_us) return;
   wall_clocks_checked_us_ = now_.monotonic_us;
   clock_.set_wall_offset(state_.store()->wall_offset_ms());
   const std::optional<std::int64_t> offset_ms = clock_.better_wall_offset(now_, voters());
-  if (!offset_ms || log_.disk_full() || !may_close() || !supports(Feature::kWallClockCorrection)) return;
+  if (!offset_ms || log_.disk_full() || !may_close()) return;
   for (; !pipeline_.empty(); close_batch()) {
     if (!raft_has_room()) return;
   }
@@ -380,7 +368,7 @@ void Group::follow_wall_clocks() {
 }
 
 void Group::update_ticket_key() {
-  if (!leading() || !takes_writes() || !supports(Feature::kTicketKey)) return;
+  if (!leading() || !takes_writes()) return;
   // An entry of an earlier term may have a key, and the other shards get that of the home shard.
   if (!seeding_ && state_.applied_term() != raft()->term()) return;
   const store::ShardState& shard = state_.store()->shards();

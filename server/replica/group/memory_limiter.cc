@@ -130,7 +130,7 @@ MemoryLimiter::Admission MemoryLimiter::admit(std::uint64_t bytes, std::uint64_t
 // counts as available, up to maxmemory, because a full cache must be able to run SUNIONSTORE.
 void MemoryLimiter::grant(std::uint64_t uncharged) {
   grant_for_machines();
-  if (!eviction_.limits() || !group_.leading() || !has(Feature::kMemoryBudget, group_.feature_level())) return;
+  if (!eviction_.limits() || !group_.leading()) return;
   const store::Store& store = *state_.store();
   const commands::MemoryLimit& limit = eviction_.limit();
   const std::uint64_t kept = store.used_memory() - eviction_.evictable_bytes(store);
@@ -139,12 +139,9 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
   const std::uint64_t bytes = available - std::min(available, reservations_.uncharged_bytes() + uncharged);
   const std::int64_t ceiling = state_.memory_budget().ceiling_for(bytes);
   const auto tolerance = static_cast<std::int64_t>(limit.margin() / 16);
-  Grant wanted{.ceiling = ceiling};
-  const bool charges_net_growth = has(Feature::kNetGrowthBudget, group_.feature_level());
-  if (charges_net_growth) {
-    wanted.per_write = eviction_.evicts() ? static_cast<std::int64_t>(available) : 0;
-    wanted.refunds_above = state_.memory_budget().charged() + tolerance;
-  }
+  const Grant wanted{.ceiling = ceiling,
+                     .per_write = eviction_.evicts() ? static_cast<std::int64_t>(available) : 0,
+                     .refunds_above = state_.memory_budget().charged() + tolerance};
   // A grant is half the tolerance below the wanted values, so that it stays valid while they vary.
   const auto is_close = [&](std::int64_t Grant::* value) {
     return (*granted_).*value <= wanted.*value && (*granted_).*value >= wanted.*value - tolerance;
@@ -153,18 +150,15 @@ void MemoryLimiter::grant(std::uint64_t uncharged) {
   granted_ = Grant{.ceiling = wanted.ceiling - tolerance / 2,
                    .per_write = std::max<std::int64_t>(wanted.per_write - tolerance / 2, 0),
                    .refunds_above = wanted.refunds_above - tolerance / 2};
-  std::vector<std::string> words{"grant", std::to_string(limit.bytes), std::to_string(granted_->ceiling)};
-  if (charges_net_growth) {
-    words.insert(words.end(), {std::to_string(granted_->per_write), std::to_string(granted_->refunds_above)});
-  }
-  group_.log(commands::CommandId::kGrantMemory, words);
+  group_.log(commands::CommandId::kGrantMemory,
+             {"grant", std::to_string(limit.bytes), std::to_string(granted_->ceiling),
+              std::to_string(granted_->per_write), std::to_string(granted_->refunds_above)});
 }
 
 void MemoryLimiter::grant_for_machines() {
   if (!machine_.known() || !group_.leading()) return;
   const std::optional<DataLimit::Grant> grant = data_limit_.next_grant(reservations_.uncharged_bytes());
   if (!grant) return;
-  if (!has(Feature::kMachineBudget, group_.feature_level())) return data_limit_.forget_grant();
   group_.log(commands::CommandId::kGrantMemory,
              {std::string(commands::kMachineGrant), std::to_string(grant->ceiling),
               std::to_string(grant->request_bytes), std::to_string(grant->inherited_bytes)});

@@ -30,7 +30,6 @@ class MemoryLimiter {
     [[nodiscard]] virtual bool leading() const = 0;
     [[nodiscard]] virtual bool may_close() const = 0;
     [[nodiscard]] virtual bool disk_full() const = 0;
-    [[nodiscard]] virtual std::uint8_t feature_level() const = 0;
     virtual std::uint64_t log(commands::CommandId id, const std::vector<std::string>& words) = 0;
   };
 

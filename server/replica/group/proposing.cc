@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "base/crc32c.h"
-#include "server/commands/feature_level.h"
 #include "server/replica/group/group.h"
 #include "server/replica/group/pieces.h"
 #include "server/replica/slice.h"
@@ -19,10 +18,10 @@ std::uint64_t Group::log(const CommandHeader& header, Arguments arguments, Sessi
   return log_unchanged(header, arguments, writer);
 }
 
-// Keeps the password of requirepass out of the log. Only the leader can do that, because only it knows the level.
+// Keeps the password of requirepass out of the log.
 std::uint64_t Group::log_settings(const CommandHeader& header, Arguments arguments, SessionId writer) {
   std::vector<std::string> words(arguments.begin(), arguments.end());
-  for (std::size_t i = 1; i + 1 < words.size() && supports(Feature::kHashedRequirepass); i += 2) {
+  for (std::size_t i = 1; i + 1 < words.size(); i += 2) {
     if (words[i] == "requirepass") words[i + 1] = local::hashed_requirepass(words[i + 1]);
   }
   return log_unchanged(header, std::vector<std::string_view>(words.begin(), words.end()), writer);

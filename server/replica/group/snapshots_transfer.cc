@@ -108,9 +108,7 @@ void Snapshots::send(std::uint64_t to, Sending& sending) {
   // Pieces that still wait for a slow link are not lost.
   const std::uint64_t unsent = peers_.unsent_bulk(to);
   if (unsent <= TransferWindow::kPieceBytes) sending.window.check_timeout(now_.monotonic_us);
-  const std::uint32_t pieces_max =
-      has(Feature::kSnapshotWindow, peers_.view(to).features) ? TransferWindow::kPiecesMax : 1;
-  while (const std::optional<std::uint64_t> offset = sending.window.begin_read(pieces_max, unsent)) {
+  while (const std::optional<std::uint64_t> offset = sending.window.begin_read(unsent)) {
     BulkRequest request{.kind = BulkRequest::Kind::kRead};
     request.node = to;
     request.index = sending.metadata.index.value;

@@ -15,12 +15,12 @@ class TransferWindow {
   static constexpr std::uint32_t kPiecesMax = 32;
   static constexpr std::uint64_t kPieceBytes = std::uint64_t{512} << 10;
 
-  // Returns the offset of the next piece to read, if the window has room for it. `pieces_max` is the largest window
-  // that the receiver takes, and `unsent_bytes` are queued for the link. Other messages wait behind those, so the queue
-  // may hold only one piece more than the link has recently delivered in one period.
-  [[nodiscard]] std::optional<std::uint64_t> begin_read(std::uint32_t pieces_max, std::uint64_t unsent_bytes) {
+  // Returns the offset of the next piece to read, if the window has room for it. `unsent_bytes` are queued for the
+  // link. Other messages wait behind those, so the queue may hold only one piece more than the link has recently
+  // delivered in one period.
+  [[nodiscard]] std::optional<std::uint64_t> begin_read(std::uint64_t unsent_bytes) {
     const std::uint64_t offset = next_ + reading_ * kPieceBytes;
-    if (rewinding_ || offset >= file_size_ || unanswered_ + reading_ >= std::min(size_, pieces_max)) return {};
+    if (rewinding_ || offset >= file_size_ || unanswered_ + reading_ >= size_) return {};
     if (unsent_bytes + reading_ * kPieceBytes > std::max({1U, delivered_, delivered_before_}) * kPieceBytes) return {};
     ++reading_;
     return offset;

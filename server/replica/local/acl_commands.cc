@@ -44,7 +44,7 @@ void change(LocalContext& context, const std::vector<std::string>& words) {
   const bool at_once = context.change == nullptr && !context.in_transaction;
   if (at_once && !context.session.pending.empty()) return context.actions.change_users(context.session, views);
   const auto level =
-      static_cast<std::uint8_t>(std::max(context.actions.view().applied_level, context.actions.view().proposed_level));
+      static_cast<std::uint8_t>(context.actions.view().proposed_level);
   if (Status fits = context.actions.users().check(views, channels_by_default(context), level); !fits) {
     return context.reply.error(fits.error().message);
   }

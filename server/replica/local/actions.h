@@ -98,8 +98,6 @@ class Actions {
   // The replicated value of a setting with Scope::kCluster; nothing while the store has none, then the file's counts.
   [[nodiscard]] virtual std::optional<std::string> cluster_setting(std::string_view name) const = 0;
 
-  // Returns false if this group, or another shard of its cluster, lacks the feature (see ShardServices).
-  [[nodiscard]] virtual bool all_shards_have(Feature /*feature*/) const { return false; }
   // Returns nullptr unless this group is a member of a sharded cluster.
   [[nodiscard]] virtual ShardCommands* shard_commands() { return nullptr; }
 

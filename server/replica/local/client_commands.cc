@@ -102,9 +102,7 @@ void client_id(LocalContext& context) {
 void client_lastindex(LocalContext& context) {
   const std::uint64_t token = context.session.writes.last_token;
   const std::uint64_t offset = token_offset(context.actions.cluster_setting(kReplacedGroups).value_or(""));
-  // Below level 5, the next leader may run a release that adds nothing.
-  const bool adds = token != 0 && offset != 0 && has(Feature::kTokenOffset, context.actions.view().applied_level);
-  context.reply.integer(static_cast<std::int64_t>(adds ? token + offset : token));
+  context.reply.integer(static_cast<std::int64_t>(token == 0 ? 0 : token + offset));
 }
 
 void client_getname(LocalContext& context) {

@@ -65,24 +65,6 @@ std::string_view directive_to_blame(std::span<const std::string_view> changed, c
 std::string_view why_unusable(LocalContext& context, std::string_view name, std::string_view value) {
   if (name == "requirepass" && !why_not_secret(value).empty()) return why_not_secret(value);
   if (find_directive(name)->is(Directive::kSensitive) && is_hidden_form(value)) return why_not_secret(value);
-  if (name == "import-mode" && value == "yes" && !has(Feature::kImportMode, context.actions.view().applied_level)) {
-    return "it needs feature level 3";
-  }
-  // A leader of an older release would evict nothing.
-  if (name == "maxmemory-policy" && value.ends_with("-lrm") &&
-      !has(Feature::kLrmEviction,
-           std::max(context.actions.view().applied_level, context.actions.view().proposed_level))) {
-    return "this policy needs feature level 3";
-  }
-  if (name == "requirepass" && is_hashed_requirepass(value) &&
-      !has(Feature::kHashedRequirepass, context.actions.view().applied_level)) {
-    return "a hashed password needs feature level 4";
-  }
-  // A shard of an older release would not adopt the value.
-  if (!find_directive(name)->search_record.empty() && has_several_shards(context.actions) &&
-      !context.actions.all_shards_have(Feature::kSharedSettings)) {
-    return "it needs feature level 4 on all shards. Use FT.CONFIG SET";
-  }
   // The secret decides at the start whether the peer port opens, and to whom.
   if (name == "cluster-secret" && value.empty() != context.actions.settings().values().cluster_secret.empty()) {
     return "the secret can be replaced at run time, but adding or removing it needs a restart";
@@ -99,8 +81,7 @@ std::string_view why_unusable(LocalContext& context, std::string_view name, std:
 
 // Returns true if this node setting is to be set on all nodes, because its client sees them as one Redis.
 bool is_set_for_all(LocalContext& context, const Directive& directive) {
-  return context.session.proxy.active && can_be_shared(directive) &&
-         context.actions.all_shards_have(Feature::kSharedSettings);
+  return context.session.proxy.active && can_be_shared(directive);
 }
 
 // Returns why a client that sees several shards as one Redis may not change this directive, or an empty string.
@@ -108,10 +89,7 @@ std::string_view why_not_for_all_shards(LocalContext& context, const Directive& 
   if (!context.session.proxy.active || !has_several_shards(context.actions)) return {};
   if (directive.is(Directive::kCluster) || directive.is(Directive::kImmutable)) return {};
   if (!can_be_shared(directive)) return "each node has its own value. Set it at the main port of each node";
-  // During an upgrade, the proxy sends this one to the leader of every shard, as release 0.3.0 did.
-  if (directive.name == "notify-keyspace-events" && !context.in_transaction) return {};
-  if (context.actions.all_shards_have(Feature::kSharedSettings)) return {};
-  return "at the proxy port it needs feature level 4 on all shards";
+  return {};
 }
 
 // Returns the arguments of CONFIG SET, with each `from-config NAME` replaced by that name and its configured value.
@@ -220,9 +198,7 @@ void config_set(LocalContext& given) {
     if (directives[n]->is(Directive::kCluster)) replicated.emplace_back(directives[n]->stored_name(), *text);
     const std::string shared = shared_setting_name(*directives[n]);
     // A follower may not have applied the stored value yet.
-    const bool may_be_stored = can_be_shared(*directives[n]) &&
-                               context.actions.all_shards_have(Feature::kSharedSettings) &&
-                               context.actions.view().leader != 0;
+    const bool may_be_stored = can_be_shared(*directives[n]) && context.actions.view().leader != 0;
     if (reverts(n) && (may_be_stored || is_stored(*directives[n]))) {
       replicated.emplace_back(shared, "");
     } else if (!reverts(n) && is_set_for_all(context, *directives[n])) {
@@ -234,10 +210,7 @@ void config_set(LocalContext& given) {
   if (context.change != nullptr) {
     if (replicated.empty()) return;
     if (replicated.size() != directives.size()) return context.reply.error(kNotInTransaction);
-    // Only the leader queues such a change, so this node knows the level of the transaction's entry.
-    if (password != replicated.end() && has(Feature::kHashedRequirepass, context.actions.view().proposed_level)) {
-      password->second = hashed_requirepass(password->second);
-    }
+    if (password != replicated.end()) password->second = hashed_requirepass(password->second);
     *context.change = {"config", "set"};
     for (const auto& [name, text] : replicated) context.change->insert(context.change->end(), {name, text});
     return;

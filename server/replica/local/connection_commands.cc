@@ -126,7 +126,7 @@ void hello(LocalContext& context) {
   context.reply.bulk("role");
   context.reply.bulk(view.role == NodeRole::kLeader ? "master" : "replica");
   context.reply.bulk("modules");
-  answer_modules(view, context.reply);
+  answer_modules(context.reply);
   if (zone.empty()) return;
   context.reply.bulk("availability_zone");
   context.reply.bulk(zone);

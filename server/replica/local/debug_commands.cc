@@ -38,9 +38,8 @@ void populate(LocalContext& context) {
 // DEBUG SET-DISABLE-DENY-SCRIPTS goes through the Raft log, because it decides what a logged script does.
 void let_scripts_debug(LocalContext& context) {
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
-  const NodeView view = context.actions.view();
-  if (view.loading || !has(Feature::kRedis8Scripts, std::max(view.applied_level, view.proposed_level))) {
-    return context.reply.error("ERR DEBUG SET-DISABLE-DENY-SCRIPTS needs a running cluster at feature level 3");
+  if (context.actions.view().loading) {
+    return context.reply.error("ERR DEBUG SET-DISABLE-DENY-SCRIPTS needs a running cluster");
   }
   const bool allowed = resp::parse_int64(context.arguments[2]).value_or(0) != 0;
   const std::pair<std::string, std::string> setting(commands::kScriptsMayDebug, allowed ? "1" : "0");

@@ -1,22 +1,15 @@
 #include "server/replica/local/modules.h"
 
-#include <algorithm>
 #include <string>
 
-#include "server/commands/feature_level.h"
+#include "server/commands/modules.h"
 #include "server/replica/local/info_page.h"
 
 namespace redraft::replica::local {
 
-std::span<const commands::BuiltInModule> available_modules(const NodeView& view) {
-  if (!has(Feature::kModules, std::max(view.applied_level, view.proposed_level))) return {};
-  return commands::kBuiltInModules;
-}
-
-void answer_modules(const NodeView& view, resp::Writer& reply) {
-  const std::span<const commands::BuiltInModule> modules = available_modules(view);
-  reply.array(modules.size());
-  for (const commands::BuiltInModule& module : modules) {
+void answer_modules(resp::Writer& reply) {
+  reply.array(commands::kBuiltInModules.size());
+  for (const commands::BuiltInModule& module : commands::kBuiltInModules) {
     reply.map(4);
     reply.bulk("name");
     reply.bulk(module.name);
@@ -31,7 +24,7 @@ void answer_modules(const NodeView& view, resp::Writer& reply) {
 
 void Info::modules() {
   section("Modules");
-  for (const commands::BuiltInModule& module : available_modules(view_)) {
+  for (const commands::BuiltInModule& module : commands::kBuiltInModules) {
     std::string text = "name=";
     text.append(module.name).append(",ver=").append(std::to_string(module.version));
     field("module", text.append(",api=1,filters=0,usedby=[],using=[],options=[]"));

@@ -45,14 +45,7 @@ void cluster_poison(LocalContext& context) {
 }
 
 void debug_poison(LocalContext& context) {
-  const std::optional<DebugPoison> poison = DebugPoison::parse(context.arguments);
-  if (!poison) return context.reply.error(kSyntaxError);
-  if (poison->read_word && !has(Feature::kPoisonReads, context.actions.view().proposed_level)) {
-    return context.reply.error("ERR DEBUG POISON with READ needs feature level 4 on all members");
-  }
-  if (!has(Feature::kPoisonRecovery, context.actions.view().proposed_level)) {
-    return context.reply.error("ERR DEBUG POISON needs feature level 3 on all members");
-  }
+  if (!DebugPoison::parse(context.arguments)) return context.reply.error(kSyntaxError);
   if (context.change != nullptr) return context.change->assign(context.arguments.begin(), context.arguments.end());
   if (context.in_transaction) return context.reply.error(kNotInTransaction);
   context.actions.log_poison(context.session, context.arguments);

@@ -30,9 +30,6 @@ void replicaof(LocalContext& context) {
   if (has_several_shards(context.actions)) {
     return context.reply.error("ERR REPLICAOF is not supported with several shards: replicate first, then add shards");
   }
-  if (!has(Feature::kReplicaof, context.actions.view().applied_level)) {
-    return context.reply.error("ERR REPLICAOF needs feature level 2 on all members");
-  }
   const std::vector<std::pair<std::string, std::string>> change{{std::string(store::Store::kSource), source}};
   context.actions.set_cluster_settings(context.session, change);
 }

@@ -268,7 +268,7 @@ void psync(LocalContext& context) {
 }
 
 void module_list(LocalContext& context) {
-  answer_modules(context.actions.view(), context.reply);
+  answer_modules(context.reply);
 }
 
 void module_refuse(LocalContext& context) {

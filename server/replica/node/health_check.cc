@@ -129,7 +129,7 @@ std::optional<PeerStatus> HealthCheck::report_of(std::uint64_t node) const {
   const Peers::View peer = node_.peers().view(node);
   const bool is_recent = peer.up && node_.now().monotonic_us < peer.status_us + kReportCounts_us;
   const bool is_voter = node_.group().raft()->configuration().is_voter(raft::NodeId{node});
-  if (!is_recent || !is_voter || !has(Feature::kPathProbes, peer.features)) return std::nullopt;
+  if (!is_recent || !is_voter) return std::nullopt;
   return peer.status;
 }
 

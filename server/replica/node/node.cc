@@ -266,8 +266,7 @@ void Node::settings_forwarded(SharedBytes command) {
   CommandHeader header;
   std::vector<std::string_view> arguments;
   if (!reader.next(header, arguments)) return;
-  const bool changes_indexes = header.id == commands::CommandId::kSearchChange && group_.supports(Feature::kModules);
-  if (changes_indexes || header.id == commands::CommandId::kSetSetting ||
+  if (header.id == commands::CommandId::kSearchChange || header.id == commands::CommandId::kSetSetting ||
       header.id == commands::CommandId::kChangeUsers) {
     group_.log(header, arguments);
   }

@@ -45,10 +45,6 @@ local::HotKeys& NodeActions::hot_keys() {
   return node_.timings().hot_keys();
 }
 
-bool NodeActions::all_shards_have(Feature feature) const {
-  return node_.shard_services().all_shards_have(feature);
-}
-
 local::ShardCommands* NodeActions::shard_commands() {
   return node_.shard_services().job_commands();
 }
@@ -373,7 +369,7 @@ Status NodeActions::drain(std::uint64_t node, bool drained) {
   if (node == node_.self().node) {
     node_.drain_asked(drained);
   } else if (!node_.peers().ask_drain(node, drained)) {
-    return Error{ErrorCode::kInvalid, "ERR Node " + std::to_string(node) + " is unreachable, or below feature level 4"};
+    return Error{ErrorCode::kInvalid, "ERR Node " + std::to_string(node) + " is unreachable"};
   }
   return Done{};
 }
@@ -452,11 +448,7 @@ std::string NodeActions::digest() {
   if (node_.group().state().store() == nullptr) return std::string(40, '0');
   StateMachine& state = node_.group().state();
   using enum store::OwnRecords;
-  const Group& group = node_.group();
-  const auto counted = group.supports(Feature::kRevocations) ? kNone
-                       : group.supports(Feature::kTicketKey) ? kSinceLevel7
-                                                             : kAll;
-  return state.store()->digest(state.breather(), !state.has(Feature::kClientOnce), counted);
+  return state.store()->digest(state.breather(), node_.group().supports(Feature::kRevocations) ? kNone : kSinceLevel7);
 }
 
 std::string NodeActions::value_digest(std::uint32_t db, std::string_view key) {

@@ -36,7 +36,6 @@ class NodeActions final : public local::Actions {
   [[nodiscard]] local::LatencyMonitor& latency() override;
   [[nodiscard]] local::HotKeys& hot_keys() override;
   [[nodiscard]] std::optional<std::string> cluster_setting(std::string_view name) const override;
-  [[nodiscard]] bool all_shards_have(Feature feature) const override;
   [[nodiscard]] local::ShardCommands* shard_commands() override;
   [[nodiscard]] bool may_use_index(const commands::AclUser& user, const commands::Command& command,
                                    std::span<const std::string_view> arguments,

@@ -19,8 +19,6 @@ void show_report(const PeerStatus& status, local::MemberView& shown) {
   shown.commits_us = status.commits_us;
   shown.version = unpack_text(status.version);
   shown.commit = unpack_text(status.commit);
-  // The first two releases report no version, and only the second one reports `sent_us`.
-  if (status.version == 0 && status.wall_ms != 0) shown.version = status.sent_us == 0 ? "0.1.0" : "0.2.0";
   shown.leader_priority = status.leader_priority;
   shown.http_port = status.http_port;
   shown.snapshot_s = status.snapshot_s;
@@ -80,8 +78,6 @@ local::NodeView NodeViews::view() const {
   view.loading_bytes_read = node_.loading().bytes_read;
   view.source = node_.host().source();
   if (const store::Store* const store = node_.group().state().store(); store != nullptr && store->follows()) {
-    // The replicated count of keys and commands left out by REPLICAOF exists only from feature level 3. Below that
-    // level, the replication link's own count is the only one.
     view.source.left_out = std::max(view.source.left_out, commands::left_out_count(*store));
     view.source.awaits_first_dump = !store->setting(store::Store::kSourcePosition) && !store->has_data();
   }

@@ -177,7 +177,6 @@ void AddressBook::share_addresses(std::uint64_t node) {
 }
 
 void AddressBook::send_address(std::uint64_t to, const PeerAddress& address) {
-  if (!has(Feature::kAddressGossip, table_.peers.at(to).features)) return;
   std::string body;
   append_little<std::uint64_t>(body, address.node);
   append_little<std::uint16_t>(body, address.peer_port);

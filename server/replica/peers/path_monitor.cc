@@ -29,7 +29,7 @@ void PathMonitor::probe(std::uint64_t now_us) {
 // The bulk lane has no queue of log entries.
 void PathMonitor::send_probe(std::uint64_t node, std::uint64_t sent_us, std::uint8_t replies_left) {
   const PeerLink* const link = table_.sending_link(node, Lane::kBulk);
-  if (link == nullptr || !has(Feature::kPathProbes, link->peer.features.highest)) return;
+  if (link == nullptr) return;
   std::string body;
   append_little(body, sent_us);
   body.push_back(static_cast<char>(replies_left));

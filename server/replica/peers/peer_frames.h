@@ -28,12 +28,12 @@ enum FrameKind : char {
   kChange = 15,          // change the members: u64 request, u8 kind, u8 force, u64 nodes
   kChangeAnswer = 16,    // refused: u64 request, text
   kAuditReport = 17,     // u64 index of the audit entry, the digest
-  kAddress = 18,         // where the sender reaches another member: u64 node, u16 peer port, host; from feature level 2
-  kHaltReport = 20,      // group/poison/halt_report.h; from feature level 3
-  kPoisonReads = 24,     // group/poison/poison_reads.cc; from feature level 4
-  kIdentityReport = 25,  // shards/map/identity_check.cc; from feature level 4
-  kDrain = 30,           // CLUSTER DRAIN for the receiver: u8 drained; from feature level 4
-  kProbe = 31,           // peers/path_monitor.cc, on the bulk lane; from feature level 6
+  kAddress = 18,         // where the sender reaches another member: u64 node, u16 peer port, host
+  kHaltReport = 20,      // group/poison/halt_report.h
+  kPoisonReads = 24,     // group/poison/poison_reads.cc
+  kIdentityReport = 25,  // shards/map/identity_check.cc
+  kDrain = 30,           // CLUSTER DRAIN for the receiver: u8 drained
+  kProbe = 31,           // peers/path_monitor.cc, on the bulk lane
   kRenewedProof = 32,    // the sender's proof under its present secrets, on any link; from feature level 7
   // The following frames are sent only on links between shards. Only kRenewedProof is sent there too.
   kShardMessage = 21,    // a whole message (shards/link/shard_envelope.h)
@@ -41,7 +41,7 @@ enum FrameKind : char {
   kShardLastPiece = 23,  // the part that completes it
 };
 
-// The values of Handshake::group other than 0. Older releases ignore the field.
+// The values of Handshake::group other than 0.
 inline constexpr std::uint64_t kShardLinkPurpose = 1;  // the link is one between shards
 inline constexpr std::uint64_t kMeetPurpose = 2;       // it becomes one if the peer belongs to another group
 inline constexpr std::uint64_t kServingLeader = 3;     // within a group, with the proof: the sender serves as leader

@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "base/little_endian.h"
-#include "server/commands/feature_level.h"
 
 namespace redraft::replica {
 
@@ -118,12 +117,12 @@ inline constexpr auto kStatusFields = std::to_array({&PeerStatus::wall_ms,
                                                      &PeerStatus::degraded_peer_figure,
                                                      &PeerStatus::path_baseline_us,
                                                      &PeerStatus::path_loss_ppm});
-// The first release has this many status fields and ignores a longer status.
+// A status has at least this many fields. The later ones are left out while they are 0.
 inline constexpr std::size_t kFirstStatusFields = 3;
 
-inline void append_status(std::string& to, const PeerStatus& status, std::uint32_t peer_level) {
-  std::size_t count = has(Feature::kLongPeerStatus, peer_level) ? kStatusFields.size() : kFirstStatusFields;
-  while (count > kFirstStatusFields + 1 && status.*kStatusFields[count - 1] == 0) --count;
+inline void append_status(std::string& to, const PeerStatus& status) {
+  std::size_t count = kStatusFields.size();
+  while (count > kFirstStatusFields && status.*kStatusFields[count - 1] == 0) --count;
   for (std::size_t i = 0; i < count; ++i) append_little<std::uint64_t>(to, status.*kStatusFields[i]);
 }
 

@@ -283,8 +283,7 @@ void Peers::update_keepalives() {
                                   .message = std::move(*message)});
     for (const Lane lane : {Lane::kControl, Lane::kBulk}) {
       const PeerLink* link = table_.sending_link(node, lane);
-      if (link == nullptr) continue;
-      keepalives.push_back({link->id, frame.header, has(Feature::kPoisonReads, link->peer.features.highest)});
+      if (link != nullptr) keepalives.push_back({link->id, frame.header});
     }
   }
   host_.set_keepalives(std::move(keepalives));
@@ -342,7 +341,7 @@ bool Peers::send_status_to(std::uint64_t node, const PeerStatus& status) {
     told.echo_us = peer.status.sent_us + status.sent_us - std::min(peer.status_us, status.sent_us);
   }
   paths_.add_to(told, node);
-  append_status(frame.header, told, link->peer.features.highest);
+  append_status(frame.header, told);
   return host_.send(link->id, std::move(frame));
 }
 
@@ -353,8 +352,7 @@ bool Peers::ask_transfer(std::uint64_t leader, std::uint64_t to_node) {
 }
 
 bool Peers::ask_drain(std::uint64_t node, bool drained) {
-  return has(Feature::kDrain, view(node).features) &&
-         table_.send_to(node, kDrain, std::string(1, drained ? '\1' : '\0'));
+  return table_.send_to(node, kDrain, std::string(1, drained ? '\1' : '\0'));
 }
 
 bool Peers::forward(std::uint64_t leader, const std::string& command) {
@@ -369,24 +367,15 @@ bool Peers::report_audit(std::uint64_t leader, std::uint64_t index, std::string_
 }
 
 void Peers::send_halt_report(std::uint64_t node, std::string_view report) {
-  const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && has(Feature::kPoisonRecovery, link->peer.features.highest)) {
-    table_.send(link->id, kHaltReport, report);
-  }
+  table_.send_to(node, kHaltReport, report);
 }
 
 void Peers::send_poison_reads(std::uint64_t node, std::string_view reads) {
-  const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && has(Feature::kPoisonReads, link->peer.features.highest)) {
-    table_.send(link->id, kPoisonReads, reads);
-  }
+  table_.send_to(node, kPoisonReads, reads);
 }
 
 void Peers::send_identity_report(std::uint64_t node, std::string_view report) {
-  const PeerLink* link = table_.sending_link(node, Lane::kControl);
-  if (link != nullptr && has(Feature::kIdentityReports, link->peer.features.highest)) {
-    table_.send(link->id, kIdentityReport, report);
-  }
+  table_.send_to(node, kIdentityReport, report);
 }
 
 std::optional<Peers::Announcement> Peers::announced(std::uint64_t node) const {

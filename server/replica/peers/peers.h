@@ -102,14 +102,14 @@ class Peers {
   void advance(Time now);
   // Asks the leader to transfer leadership to `to_node`.
   bool ask_transfer(std::uint64_t leader, std::uint64_t to_node);
-  // Asks a member to be drained, or no longer. Returns false if it is unreachable or too old.
+  // Asks a member to be drained, or no longer. Returns false if it is unreachable.
   bool ask_drain(std::uint64_t node, bool drained);
 
   // Forwards a follower's CONFIG SET of cluster-wide settings to the leader. `command` is encoded as in a log entry.
   bool forward(std::uint64_t leader, const std::string& command);
   // Sends the leader this node's digest of the data that the audit entry at `index` asks to compare.
   bool report_audit(std::uint64_t leader, std::uint64_t index, std::string_view digest);
-  // Sends a HaltReport to `node`, unless that node's release is too old to know the frame.
+  // Sends a HaltReport to `node`, if there is a link to it.
   void send_halt_report(std::uint64_t node, std::string_view report);
   // The same for the list of PoisonReads.
   void send_poison_reads(std::uint64_t node, std::string_view reads);

@@ -136,7 +136,7 @@ void BlockedClients::wake_claimers() {
       continue;
     }
     store::Store& store = *group_.state().store();
-    const bool due = group_.supports(Feature::kRedis8Claim) && group_.takes_writes() && !store.follows() &&
+    const bool due = group_.takes_writes() && !store.follows() &&
                      commands::xreadgroup_can_claim(store, waiter->db, arguments, group_.clock_ms(), nobody);
     if (due) log_unblock(group_, self_, *session, commands::UnblockReason::kClaimable);
     claimers_.emplace(now_.monotonic_us + (due ? kCheckAfterLogging_us : kCheckEvery_us), id);

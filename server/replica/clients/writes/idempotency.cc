@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "base/check.h"
-#include "server/commands/feature_level.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/shards/split_replies.h"
 
@@ -25,7 +24,6 @@ std::string_view Idempotency::check(const Session& session, const Command& comma
   if (session.idempotency_key.refused() && (group_.leading() || !session.idempotency_key.redirected()))
     return kIdRefusedError;
   if (!group_.leading()) return {};
-  if (!group_.supports(Feature::kClientOnce)) return "ERR CLIENT ONCE needs feature level 2 on all members";
   if (command.where == commands::Where::kForward || command.id == CommandId::kMigrate) {
     return "ERR CLIENT ONCE does not support this command. To use it with PUBLISH, put PUBLISH inside MULTI";
   }

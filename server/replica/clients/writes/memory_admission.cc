@@ -54,12 +54,10 @@ bool MemoryAdmission::out_of_memory(const Session& session, const Command& comma
 }
 
 // Returns the bytes for which a write needs space in advance. A transaction may free most of what it adds, as with
-// LPUSH and LTRIM, so only the amount beyond its extra margin counts. Below level 4, a script in it would not get that
-// margin at apply, and would stop halfway.
+// LPUSH and LTRIM, so only the amount beyond its extra margin counts.
 std::uint64_t MemoryAdmission::bytes_needed(const MemoryDemand& demand, bool is_transaction) const {
   const std::uint64_t bytes = demand.bytes + demand.stored_bytes;
-  const bool has_margin =
-      is_transaction && group_.supports(Feature::kNetGrowthBudget) && !group_.exceeds_data_limit(bytes);
+  const bool has_margin = is_transaction && !group_.exceeds_data_limit(bytes);
   return has_margin ? bytes - std::min(bytes, commands::MemoryLimit::kExtraMargin) : bytes;
 }
 

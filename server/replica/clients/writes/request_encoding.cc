@@ -65,7 +65,7 @@ std::optional<std::string_view> script_to_replicate(Group& group, const Session&
       has_body ? arguments[1] : commands::body_for_log(command, arguments, *state.store(), state.scripts());
   const bool is_new =
       has_body ? state.store()->scripts().body(state.scripts().digest_of(body)) == nullptr : !body.empty();
-  return is_new && group.supports(Feature::kCachedProxyScripts) ? std::optional(body) : std::nullopt;
+  return is_new ? std::optional(body) : std::nullopt;
 }
 
 void replicate_script(Group& group, std::string_view body) {

@@ -230,7 +230,7 @@ bool Transactions::dispatch_exec(Session& session, const Command& command) {
   // Scripts that may write are tried as reads, so that an endless one can be killed.
   const bool tries = transaction.scripts && !transaction.local && Pipeline::fits(encoded_size({}, arguments));
   // A read that lacks memory is repeated or refused after it has run, which is too late for a change of its connection.
-  const bool needs_entry = transaction.local && transaction.returns_values && state_.has(Feature::kMachineBudget) &&
+  const bool needs_entry = transaction.local && transaction.returns_values &&
                            transaction.reply_bytes >= resp::Writer::kBlockBytes &&
                            queues_node_change(transaction.commands);
   if (transaction.writes || needs_entry || (transaction.scripts && !tries)) {

@@ -47,15 +47,13 @@ bool expects_large_replies(const Session& session) {
 }
 
 // Marks the entry of a proxied client's script or transaction, so that every node refuses the same calls.
-void note_sees_all_shards(const Group& group, const Command& command, CommandHeader& header) {
+void note_sees_all_shards(const Command& command, CommandHeader& header) {
   const bool may_run_script = header.id == CommandId::kTransaction || commands::is_script_call(command);
-  if (may_run_script && group.supports(Feature::kScriptsSeeAllShards)) header.details[0] = kSeesAllShards;
+  if (may_run_script) header.details[0] = kSeesAllShards;
 }
 
-void note_protocol(const Group& group, const Session& session, CommandHeader& header) {
-  if (header.id == CommandId::kTransaction && session.writer().resp3() && group.supports(Feature::kMachineBudget)) {
-    header.details[0] |= kRepliesInResp3;
-  }
+void note_protocol(const Session& session, CommandHeader& header) {
+  if (header.id == CommandId::kTransaction && session.writer().resp3()) header.details[0] |= kRepliesInResp3;
 }
 
 }  // namespace
@@ -105,13 +103,12 @@ Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redir
     admission = memory_.admit_transient(session, command, arguments, size);
   if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
   if (demand.open_ended == 0) {
-    // The first grant waits for a write that needs it, because 0.2.0 cannot read a log that has one.
     const bool returns_values =
         is_transaction ? session.transaction.returns_values : commands::may_return_values(command, arguments);
     if (returns_values || is_commit || group_.limits_memory() || state_.memory_budget().active())
       group_.grant_machine_memory();
   } else {
-    if (!is_commit && group_.supports(Feature::kNetGrowthBudget)) demand.count_all_as_open_ended();
+    if (!is_commit) demand.count_all_as_open_ended();
     group_.grant_memory(demand.bytes);
   }
   if (is_transaction ? session.transaction.calls_script : commands::is_script_call(command)) group_.log_script_inputs();
@@ -141,8 +138,8 @@ bool Writes::log(Session& session, CommandId id, const Command& command, Argumen
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = session.command_number};
   header.db = session.db;
   header.user = session.login.user_id;
-  if (session.proxy.sharded) note_sees_all_shards(group_, command, header);
-  note_protocol(group_, session, header);
+  if (session.proxy.sharded) note_sees_all_shards(command, header);
+  note_protocol(session, header);
   if (!group_.takes_writes()) return refusals_.refuse_write(session, command);
   std::size_t size = encoded_size(header, arguments);
   if (!group_.room_for(std::min(size, kPayloadMax))) {
@@ -243,8 +240,8 @@ bool Writes::promote_script(Session& session, Pending& head, Arguments arguments
   CommandHeader header{.id = id, .connection = connection_of(self_, session), .number = head.number};
   header.db = head.db;
   header.user = session.login.user_id;
-  if (session.proxy.sharded) note_sees_all_shards(group_, *head.command, header);
-  note_protocol(group_, session, header);
+  if (session.proxy.sharded) note_sees_all_shards(*head.command, header);
+  note_protocol(session, header);
   std::vector<std::string_view> with_id;
   if (!once.id.empty()) {
     with_id.assign(logged.begin(), logged.end());

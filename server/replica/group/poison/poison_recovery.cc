@@ -179,19 +179,12 @@ void PoisonRecovery::update_halt() {
 
   const std::uint64_t applied = state_.applied().value;
   const bool is_healed = snapshot_needed_at_ != 0 && applied >= snapshot_needed_at_;
-  if (distrusts_state() && (is_healed || no_member_sends_snapshots())) record().set_needs_snapshot(false);
+  const bool is_alone = raft().is_leader() && raft().configuration().members().size() == 1;  // so it can only replay
+  if (distrusts_state() && (is_healed || is_alone)) record().set_needs_snapshot(false);
   // The entries before the needed snapshot are applied, although their result is not used, so that they leave memory.
   const std::uint64_t stop = std::max(snapshot_needed_at_, applied + 1);
   halted_for_snapshot_ = distrusts_state() && (!halted() || stop < halted_at_.index);
   if (halted_for_snapshot_) halted_at_ = {stop, 0};
-}
-
-// Returns true if a replay of the log is the only way back, because this node is alone or its peers are too old.
-bool PoisonRecovery::no_member_sends_snapshots() const {
-  const auto& members = raft().configuration().members();
-  if (raft().is_leader() ? members.size() > 1 : !peers_.view(raft().leader().value).up) return false;
-  const auto sends = [this](raft::NodeId id) { return has(Feature::kPoisonRecovery, peers_.view(id.value).features); };
-  return !sends(raft().leader()) && std::ranges::none_of(members, sends, &raft::Member::id);
 }
 
 bool PoisonRecovery::accepts_snapshot(raft::LogIndex index, raft::Term term) {
@@ -205,24 +198,19 @@ bool PoisonRecovery::has_passed(std::uint64_t node) const {
   return peer.up && peer.status.applied_index >= halted_at_.index;
 }
 
-std::vector<std::uint64_t> PoisonRecovery::members_past_halt(std::uint32_t level_min) const {
+std::vector<std::uint64_t> PoisonRecovery::members_past_halt() const {
   std::vector<std::uint64_t> nodes;
   for (const raft::Member& member : raft().configuration().members()) {
-    const std::uint64_t node = member.id.value;
-    if (has_passed(node) && peers_.view(node).features >= level_min) nodes.push_back(node);
+    if (has_passed(member.id.value)) nodes.push_back(member.id.value);
   }
   return nodes;
 }
 
-HaltWait PoisonRecovery::assess(std::uint32_t allowed_level) {
+HaltWait PoisonRecovery::assess() {
   all_members_agree_ = false;
-  // An operator may force a skip while a member is down, but not while a member is known to run an older release.
-  constexpr std::uint8_t kNeededLevel = first_level_with(Feature::kPoisonRecovery);
-  operator_may_skip_ = has(Feature::kPoisonRecovery, allowed_level);
   if (!halted()) return HaltWait::kNothing;
-  if (!members_past_halt(kNeededLevel).empty() || !halted_by_crash()) return HaltWait::kSnapshot;
+  if (!members_past_halt().empty() || !halted_by_crash()) return HaltWait::kSnapshot;
   if (lacks_memory()) return HaltWait::kMemory;
-  if (!operator_may_skip_) return HaltWait::kUpgrade;
   if (halted_entry() == nullptr) return HaltWait::kLeader;
   const HaltWait wait = assess_reports(*halted_entry());
   all_members_agree_ = wait == HaltWait::kLeader;
@@ -251,15 +239,16 @@ HaltWait PoisonRecovery::assess_reports(const raft::Entry& entry) {
   if (may_have_completed && !planted::is(planted::Bug::kSkipAnswered)) return HaltWait::kOperator;
   for (const std::uint64_t node : silent) {
     awaited_member_ = node;
-    const bool may_be_old = peers_.view(node).features == 0 && !state_.has(Feature::kPoisonRecovery);
-    if ((recipients & ApplyRecord::bit_of(node)) != 0 || may_be_old) return HaltWait::kMembers;
+    // The release that wrote an entry below the floor may not have recorded its recipients.
+    const bool is_old_entry = state_.applied_level() < commands::kFloorLevel;
+    if ((recipients & ApplyRecord::bit_of(node)) != 0 || is_old_entry) return HaltWait::kMembers;
   }
   return HaltWait::kLeader;
 }
 
 std::optional<SkipDecision> PoisonRecovery::decide() const {
   const bool may_propose = raft().has_committed_in_term() && raft().transfer_target().value == 0;
-  if (!may_propose || !operator_may_skip_ || waits_for_ == HaltWait::kSnapshot || halted_entry() == nullptr ||
+  if (!may_propose || waits_for_ == HaltWait::kSnapshot || halted_entry() == nullptr ||
       decisions_.is_pending(raft(), halted_at_.index)) {
     return std::nullopt;
   }
@@ -279,15 +268,15 @@ std::optional<SkipDecision> PoisonRecovery::decide() const {
 // Picks a member that is past the crashing command to fetch a snapshot from, rotating in case one cannot send it. A
 // halted leader also transfers leadership to that member.
 void PoisonRecovery::plan_fetch(Time now, Actions& actions) {
-  const std::vector<std::uint64_t> nodes = members_past_halt(commands::kFirstLevel);
+  const std::vector<std::uint64_t> nodes = members_past_halt();
   if (nodes.empty() || now.monotonic_us < fetch_again_us_) return;
   fetch_again_us_ = now.monotonic_us + kFetchInterval_us;
   const std::uint64_t node = nodes[fetches_++ % nodes.size()];
-  if (has(Feature::kPoisonRecovery, peers_.view(node).features)) actions.fetch_from = node;
+  actions.fetch_from = node;
   if (raft().is_leader() && raft().transfer_target().value == 0) actions.transfer_to = node;
 }
 
-PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_level) {
+PoisonRecovery::Actions PoisonRecovery::turn(Time now) {
   Actions actions;
   reads_.turn(now);
   send_reads();
@@ -295,7 +284,7 @@ PoisonRecovery::Actions PoisonRecovery::turn(Time now, std::uint32_t allowed_lev
   if (!std::exchange(was_busy_, busy) && !busy) return actions;
   decisions_.update(raft(), state_.applied());
   update_halt();
-  const HaltWait before = std::exchange(waits_for_, assess(allowed_level));
+  const HaltWait before = std::exchange(waits_for_, assess());
   if (waits_for_ != before) {
     halted() ? host_.log(LogLevel::kWarning, fmt::format("This node is halted: {}", explain()))
              : host_.log(LogLevel::kNotice, "This node is no longer halted and applies the log again");
@@ -424,8 +413,6 @@ std::string PoisonRecovery::explain() const {
              "and restart the nodes, or see CLUSTER POISON SHOW";
     case HaltWait::kMemory:
       return explain_shortage();
-    case HaltWait::kUpgrade:
-      return cause + "Recovery needs feature level 3: upgrade all members, and unset feature-level-max";
     case HaltWait::kLeader:
     case HaltWait::kNothing:
       break;
@@ -458,7 +445,7 @@ Status PoisonRecovery::confirm(std::uint64_t index) {
   if (index != halted_at_.index) {
     return Error{ErrorCode::kInvalid, fmt::format("ERR This node is halted at log index {}", halted_at_.index)};
   }
-  if (waits_for_ == HaltWait::kSnapshot || waits_for_ == HaltWait::kUpgrade) {
+  if (waits_for_ == HaltWait::kSnapshot) {
     return Error{ErrorCode::kInvalid, "ERR Nothing was skipped. This node is halted: " + explain()};
   }
   confirmed_ = halted_at_;

@@ -69,9 +69,8 @@ class PoisonRecovery {
     std::uint64_t fetch_from = 0;         // ask this member for a snapshot that includes `halted_at().index`
     std::uint64_t transfer_to = 0;        // transfer the leadership to this member
   };
-  // Returns what the group must do next. Call it once per event loop iteration. `allowed_level` is the highest feature
-  // level that the settings allow.
-  [[nodiscard]] Actions turn(Time now, std::uint32_t allowed_level);
+  // Returns what the group must do next. Call it once per event loop iteration.
+  [[nodiscard]] Actions turn(Time now);
 
   [[nodiscard]] bool halted() const { return halted_at_.index != 0; }
   // Returns true if the state may have diverged. It must then be neither compared with the others' nor sent to them.
@@ -105,13 +104,12 @@ class PoisonRecovery {
   [[nodiscard]] std::string explain_shortage() const;
   void report_shortage();
   void update_halt();
-  [[nodiscard]] bool no_member_sends_snapshots() const;
   void send_reads();
   void forget_obsolete_crash();
   [[nodiscard]] HaltReport own_report() const;
   void send_reports(Time now);
-  [[nodiscard]] std::vector<std::uint64_t> members_past_halt(std::uint32_t level_min) const;
-  [[nodiscard]] local::HaltWait assess(std::uint32_t allowed_level);
+  [[nodiscard]] std::vector<std::uint64_t> members_past_halt() const;
+  [[nodiscard]] local::HaltWait assess();
   [[nodiscard]] local::HaltWait assess_reports(const raft::Entry& entry);
   [[nodiscard]] std::optional<SkipDecision> decide() const;
   void plan_fetch(Time now, Actions& actions);
@@ -136,7 +134,6 @@ class PoisonRecovery {
   local::HaltWait waits_for_ = local::HaltWait::kNothing;
   std::uint64_t awaited_member_ = 0;  // the member that HaltWait::kMembers waits for
   bool all_members_agree_ = false;    // the reports show that no member can have completed the crashing command
-  bool operator_may_skip_ = false;    // the cluster's feature level allows skipping a command
   CommandPlace confirmed_;            // the command that an operator has asked this node to skip
   std::string reported_;              // the encoded halt report that was last sent to the peers
   bool was_busy_ = false;             // the previous `turn` call had a crash or a skip decision to handle
