@@ -18,16 +18,16 @@ std::unique_ptr<Object> make_empty(Shared& shared) {
 }
 
 constexpr auto kTypeRecords = std::to_array<TypeRecord>({
-    // type, name, make, sized_in_bytes, moves_encoded, moves_in_parts
-    {Type::kString, "string", make_empty<LongString>, true, false, true},
-    {Type::kList, "list", make_empty<List>, false, true, true},
-    {Type::kSet, "set", make_empty<Set>, false, true, true},
-    {Type::kHash, "hash", make_empty<Hash>, false, true, true},
-    {Type::kSortedSet, "zset", make_empty<SortedSet>, false, true, true},
-    {Type::kStream, "stream", make_empty<Stream>, false, false, true},
-    {Type::kArray, "array", make_empty<Array>, false, true, false},
-    {Type::kJson, "ReJSON-RL", make_empty<Json>, true, false, false},
-    {Type::kBloom, "MBbloom--", make_empty<Bloom>, true, true, false},
+    // type, name, make, sized_in_bytes, moves_encoded
+    {Type::kString, "string", make_empty<LongString>, true, false},
+    {Type::kList, "list", make_empty<List>, false, true},
+    {Type::kSet, "set", make_empty<Set>, false, true},
+    {Type::kHash, "hash", make_empty<Hash>, false, true},
+    {Type::kSortedSet, "zset", make_empty<SortedSet>, false, true},
+    {Type::kStream, "stream", make_empty<Stream>, false, false},
+    {Type::kArray, "array", make_empty<Array>, false, true},
+    {Type::kJson, "ReJSON-RL", make_empty<Json>, true, false},
+    {Type::kBloom, "MBbloom--", make_empty<Bloom>, true, true},
 });
 
 consteval bool records_are_in_order() {

@@ -15,7 +15,6 @@ struct TypeRecord {
   std::unique_ptr<Object> (*make)(Shared&);  // returns an empty value
   bool sized_in_bytes;                       // Object::size counts bytes, and not elements
   bool moves_encoded;                        // a small value travels between shards as Object::encode writes it
-  bool moves_in_parts;                       // a large value moves in parts even to a shard below feature level 4
 };
 
 [[nodiscard]] const TypeRecord& record_of(Type type);

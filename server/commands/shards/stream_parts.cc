@@ -172,34 +172,9 @@ store::Encoder& put_wall_time(store::Encoder& to, const store::Store& store, std
   return to.number(static_cast<std::uint64_t>(std::max<std::int64_t>(store.to_wall_ms(logical_ms), 0)));
 }
 
-void put_stream_state(const store::Store& store, const store::Stream& stream, bool with_groups, store::Encoder& to,
-                      store::Breather& breather) {
-  store::Steps steps(breather);
+void put_stream_state(const store::Stream& stream, store::Encoder& to) {
   put_stream_id(put_edit(to, ValueEdit::kStreamState), stream.last_id());
-  put_stream_id(to, stream.max_deleted_id())
-      .number(stream.entries_added())
-      .number(with_groups ? stream.groups().size() : 0);
-  if (!with_groups) return;
-  for (const auto& [name, owned_group] : stream.groups()) {
-    const store::ConsumerGroup& group = *owned_group;
-    put_stream_id(to.bytes(name), group.last_id()).number(static_cast<std::uint64_t>(group.entries_read()));
-    to.number(group.consumers().size());
-    for (const auto& [consumer_name, consumer] : group.consumers()) {
-      to.bytes(consumer_name);
-      put_wall_time(to, store, consumer->seen_ms);
-      to.flag(consumer->active_ms >= 0);
-      if (consumer->active_ms >= 0) put_wall_time(to, store, static_cast<std::uint64_t>(consumer->active_ms));
-      to.number(consumer->owned.size());
-      consumer->owned.for_each({}, [&](const store::Consumer::Owned& owned) {
-        const store::Delivery& delivery = *group.pending().find(owned.id);
-        put_stream_id(to, owned.id);
-        put_wall_time(to, store, delivery.delivered_ms);
-        to.number(delivery.count);
-        steps.step();
-        return true;
-      });
-    }
-  }
+  put_stream_id(to, stream.max_deleted_id()).number(stream.entries_added()).number(0);
 }
 
 bool apply_stream_edit(const store::Store& store, store::Stream& stream, ValueEdit edit, store::Decoder& from,

@@ -10,9 +10,8 @@ namespace redraft::commands {
 
 // Appends a time of the logical clock as edits have it.
 store::Encoder& put_wall_time(store::Encoder& to, const store::Store& store, std::uint64_t logical_ms);
-// Appends the edit kStreamState. `with_groups` requires that the stream has no state of Redis 8.6.
-void put_stream_state(const store::Store& store, const store::Stream& stream, bool with_groups, store::Encoder& to,
-                      store::Breather& breather);
+// Appends the edit kStreamState with no groups. Only the entries of feature level 3 have groups in that edit.
+void put_stream_state(const store::Stream& stream, store::Encoder& to);
 
 // Reads the fields of one edit, and applies it. Groups and consumers are created when an edit first sets something of
 // theirs. Returns false if the edit is malformed or does not fit the stream.

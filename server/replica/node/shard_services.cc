@@ -15,9 +15,7 @@ namespace {
 constexpr char kShardRelayFrame = 3;
 constexpr char kShardReportsFrame = 4;     // from the leader, with the reports of all shards
 constexpr char kVolunteerFrame = 5;        // to the leader, with the machine of a follower that is willing to lead
-constexpr char kOlderShardFrame = 9;       // from the leader, while another shard is below feature level 4
-constexpr char kShardHttpPortsFrame = 12;  // from the leader, before the reports; needs kShardHttpPorts
-constexpr std::uint64_t kOlderShardAssumed_us = 3'000'000;
+constexpr char kShardHttpPortsFrame = 12;  // from the leader, before the reports
 // A batch is not sent to a member while this many bytes are waiting to be sent to it. The member detects the gap.
 constexpr std::size_t kShardRelayUnsentMax = std::size_t{64} << 20;
 constexpr int kBadConfigurationStatus = 1;  // net::ExitStatus::kConfiguration
@@ -74,18 +72,6 @@ bool ShardServices::several() const {
   return node_.group().state().store() != nullptr && calls_.shard().several;
 }
 
-bool ShardServices::all_shards_have(Feature feature) const {
-  ensure(first_level_with(feature) == first_level_with(Feature::kOlderShardNotice), "followers learn of this level");
-  if (!node_.group().supports(feature)) return false;
-  if (!several()) return true;
-  if (!node_.group().leading()) return calls_.now_us() >= older_shard_until_us_;
-  const ShardNetwork& network = node_.shard_network();
-  return std::ranges::none_of(network.shards(), [&](ShardId shard) {
-    const std::uint32_t level = network.level_of(shard);
-    return shard != calls_.shard().self && has(Feature::kShards, level) && !has(feature, level);
-  });
-}
-
 void ShardServices::turn() {
   if (home_counts_.version != 0 && (!several() || calls_.shard().self == calls_.network().home())) {
     node_.clients().script_inputs().home().clear();
@@ -126,12 +112,8 @@ void ShardServices::tick() {
     const std::string frame = kShardReportsFrame + control_plane.reports().encode_all();
     const std::string ports = control_plane.reports().encode_http_ports();
     for (const raft::Member& member : consensus.configuration().members()) {
-      const bool takes_ports = has(Feature::kShardHttpPorts, node_.peers().view(member.id.value).features);
-      if (takes_ports && !ports.empty()) send(member.id, kShardHttpPortsFrame + ports);
+      if (!ports.empty()) send(member.id, kShardHttpPortsFrame + ports);
       send(member.id, frame);
-    }
-    if (node_.group().supports(Feature::kOlderShardNotice) && !all_shards_have(Feature::kOlderShardNotice)) {
-      for (const raft::Member& member : consensus.configuration().members()) send(member.id, {kOlderShardFrame});
     }
   } else if (spread_.volunteers()) {
     send(consensus.leader(), kVolunteerFrame + spread_.machine());
@@ -201,7 +183,6 @@ void ShardServices::publish(const Relay::Message& message, std::optional<Message
   const bool is_forwarded = route == MessageRoute::kToHomeShard;
   if (!sharded && !is_forwarded && !channel.starts_with(kChannelMark)) return publisher_.publish(channel, text);
   // Proxied clients subscribe to shard channels at the home shard, and publish on them from any shard.
-  if (sharded && !all_shards_have(Feature::kHomeShardChannels)) return;
   const char kind = is_forwarded ? (sharded ? kForwardedShardChannel : kForwardedPlainChannel)
                                  : (sharded ? kMarkedShardChannel : kMarkedPlainChannel);
   publisher_.publish(fmt::format("{}{}{}", kChannelMark, kind, channel), text);
@@ -209,7 +190,7 @@ void ShardServices::publish(const Relay::Message& message, std::optional<Message
 
 bool ShardServices::count_home_receivers(std::string_view channel, bool sharded,
                                          std::function<void(std::uint64_t count)> finish) {
-  if (!all_shards_have(Feature::kHomeShardChannels) || calls_.now_us() < ask_home_at_us_) return false;
+  if (calls_.now_us() < ask_home_at_us_) return false;
   const auto answered = [this, then = std::move(finish)](const CallReply& reply) {
     if (!reply.is_done()) ask_home_at_us_ = calls_.now_us() + kReceiverCountPause_us;
     then(reply.result<std::uint64_t>().value_or(0));
@@ -223,7 +204,7 @@ void ShardServices::count_receivers(const CountReceivers& request, const ShardCa
 }
 
 bool ShardServices::copy_home_subscribers(std::function<void()> finish) {
-  if (!node_.group().supports(Feature::kScriptInputs) || calls_.now_us() < copy_home_at_us_) return false;
+  if (calls_.now_us() < copy_home_at_us_) return false;
   const auto answered = [this, asked = home_counts_, then = std::move(finish)](const CallReply& reply) {
     const auto result = reply.result<std::pair<CountsVersion, std::string>>();
     copy_home_at_us_ = result ? 0 : calls_.now_us() + kReceiverCountPause_us;
@@ -251,10 +232,6 @@ void ShardServices::send_subscribers(const CopySubscribers& request, const Shard
 }
 
 bool ShardServices::receive_relayed(std::uint64_t from, std::uint64_t boot, std::string_view frame) {
-  if (frame.starts_with(kOlderShardFrame)) {
-    older_shard_until_us_ = calls_.now_us() + kOlderShardAssumed_us;
-    return true;
-  }
   if (frame.starts_with(kVolunteerFrame)) {
     spread_.receive_volunteer(from, frame.substr(1));
     return true;

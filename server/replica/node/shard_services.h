@@ -55,9 +55,6 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
 
   // Returns true if the cluster has other shards.
   [[nodiscard]] bool several() const;
-  // Returns false if this shard, or as far as this node knows another one, lacks the feature. The feature must have
-  // the level of kOlderShardNotice, because followers learn of no other level.
-  [[nodiscard]] bool all_shards_have(Feature feature) const;
 
  private:
   struct CountReceivers;
@@ -97,11 +94,10 @@ class ShardServices final : public OtherShards, private ShardPublisher::Owner {
   Relay relay_;           // splits the publisher's batches into frames for the members of this shard
   bool starting_ = true;  // entries that were in the log at startup remain to be applied
   bool settings_checked_ = false;
-  std::uint64_t led_term_ = 0;              // the latest term in which this node was the leader
-  std::uint64_t older_shard_until_us_ = 0;  // until then, a follower assumes that a shard is below feature level 4
-  std::uint64_t ask_home_at_us_ = 0;        // the end of the pause after the home shard has not counted its receivers
-  std::uint64_t copy_home_at_us_ = 0;       // the same for `copy_home_subscribers`
-  CountsVersion home_counts_;               // of this node's copy of the home shard's subscriber counts
+  std::uint64_t led_term_ = 0;         // the latest term in which this node was the leader
+  std::uint64_t ask_home_at_us_ = 0;   // the end of the pause after the home shard has not counted its receivers
+  std::uint64_t copy_home_at_us_ = 0;  // the same for `copy_home_subscribers`
+  CountsVersion home_counts_;          // of this node's copy of the home shard's subscriber counts
 };
 
 }  // namespace redraft::replica

@@ -376,7 +376,7 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     if (part.request.fetch) planned.keys = part.request.keys;
   }
   if (request.plan.mixed) request.plan.mixed->complete(plan, attempts_.at(plan.id));
-  if (state_.has(Feature::kParticipantConsent)) request.conditions.complete(plan, attempts_.at(plan.id));
+  request.conditions.complete(plan, attempts_.at(plan.id));
 
   std::vector<std::string_view> replaced;
   const bool is_aborted = request.findings.is_aborted();

@@ -36,15 +36,13 @@ void add_foreign_watches(const Session& session, CrossShardPlan& plan) {
   }
 }
 
-SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, const store::ShardState& shards,
-                            const std::vector<ShardId>& all, const ShardNetwork& network) {
+SplitPlan::Layout layout_of(const Session& session, const store::ShardState& shards, const std::vector<ShardId>& all,
+                            const ShardNetwork& network) {
   const auto owner_of = [&shards](std::string_view key) { return owner_of_slot(shards, store::slot_of(key)); };
-  const auto is_current = [&](const auto& share) { return has(Feature::kMixedForm, network.level_of(share.first)); };
   // A flush at the main port deletes only this shard's keys. The other shards take part to drop the search indexes.
   return {.owner_of = owner_of,
           .home = shards.self,
           .all = all.empty() || session.proxy.active ? all : std::vector{shards.self},
-          .has_mixed_form = std::ranges::all_of(plan.shares, is_current),
           .merges_scans = !all.empty() && all_shards_have(Feature::kSmallCursors, network)};
 }
 
@@ -52,7 +50,6 @@ SplitPlan::Layout layout_of(const Session& session, const CrossShardPlan& plan, 
 void plan_read(CrossShardPlan& plan, const Session& session, const Command& command,
                CrossShardPlan::Arguments arguments, const SplitPlan::Layout& layout) {
   plan.form = CrossShardPlan::Form::kRead;
-  if (!layout.has_mixed_form) return;
   if (command.uses.first != commands::KeyUse::kWhole) {
     plan.split = SplitPlan::of_command(command, arguments, session.db, layout);
   }
@@ -75,7 +72,7 @@ void plan_locks(CrossShardPlan& plan, const Session& session, const Command& com
     plan.split = SplitPlan::of_transaction(session.transaction.commands, session.db, db_count, layout);
   }
   if (plan.split) plan.form = CrossShardPlan::Form::kSplit;
-  if (plan.split || !layout.all.empty() || !layout.has_mixed_form) return;
+  if (plan.split || !layout.all.empty()) return;
   plan.mixed = is_transaction ? MixedPlan::of_transaction(session.transaction.commands, session.db, db_count, layout)
                               : MixedPlan::of_command(command, arguments, session.db, layout);
   if (!plan.mixed) return;
@@ -150,10 +147,9 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
     plan.form = Form::kQuery;
     for (auto& [shard, share] : plan.shares) append_command(share.probes, {.id = command.id}, arguments);
   } else if (may_read && command.is(commands::kReadonly) && !is_script) {
-    plan_read(plan, session, command, arguments, layout_of(session, plan, shards, all, network));
+    plan_read(plan, session, command, arguments, layout_of(session, shards, all, network));
   } else {
-    plan_locks(plan, session, command, arguments, store.database_count(),
-               layout_of(session, plan, shards, all, network));
+    plan_locks(plan, session, command, arguments, store.database_count(), layout_of(session, shards, all, network));
   }
   return plan;
 }

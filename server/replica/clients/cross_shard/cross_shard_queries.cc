@@ -50,12 +50,11 @@ std::vector<std::string> scripts_to_share(std::span<const ShardStep> answers) {
 // are locked, so a pause and a request that waits for its locks cannot deadlock.
 void CrossShardCommands::begin_query(Request& request, Attempts::Requests& requests) {
   Query& query = request.query;
-  const auto all_have = [&](Feature feature) {
-    return std::ranges::all_of(requests,
-                               [&](const auto& one) { return has(feature, protocol_.network().level_of(one.first)); });
+  const auto can_pause = [&](const auto& one) {
+    return has(Feature::kPausesForReads, protocol_.network().level_of(one.first));
   };
-  query.is_confirmed = counts_keys(*request.command) && all_have(Feature::kConfirmedCounts);
-  query.covers_all_writes = query.is_confirmed && all_have(Feature::kPausesForReads);
+  query.is_confirmed = counts_keys(*request.command);
+  query.covers_all_writes = query.is_confirmed && std::ranges::all_of(requests, can_pause);
   for (auto& [shard, step] : requests) {
     step.last = query.is_confirmed || request.command->id == commands::CommandId::kScan;  // passes over stuck locks
     step.fetch = query.covers_all_writes;

@@ -14,7 +14,7 @@ namespace redraft::replica {
 [[nodiscard]] bool has_totals(std::string_view section);
 
 // Returns the text of INFO with the totals in place of this node's own figures. Each answer holds a shard's counts of
-// keys, followed by its leader's reply to INFO unless that runs release 0.3.0. If there are no answers because a shard
+// keys, followed by its leader's reply to INFO. If there are no answers because a shard
 // is down, the fields with totals are removed.
 [[nodiscard]] std::string with_totals_of(std::span<const ShardReply> answers, std::string_view info);
 

@@ -80,7 +80,7 @@ RequestConditions::RequestConditions(const Session& session, const Command& comm
                     : add_command(command, arguments, session.db, store::kNoShard, state);
   }
   const bool has_parts = plan.split || (plan.mixed && (is_transaction_ || returns_values_));
-  may_fail_ = has_parts && (may_grow_ || returns_values_ || may_be_refused_) && state.has(Feature::kMachineBudget);
+  may_fail_ = has_parts && (may_grow_ || returns_values_ || may_be_refused_);
   const store::ShardState& shards = state.store()->shards();
   for (const auto& [shard, share] : plan.shares) {
     if (!has_parts || (share.slots.empty() && !may_fail_) || shard == shards.self) continue;
@@ -228,8 +228,8 @@ RequestConditions plan_commit(CrossShardPlan& plan, Findings findings, const Ses
     if (owner != shards.self) id_shard = owner;
   }
   if (findings.is_aborted()) return RequestConditions::of_abort(session, plan, id_shard);
-  const bool may_split_scripts = command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather &&
-                                 state.has(Feature::kSplitScripts) && !findings.gathers_scripts;
+  const bool may_split_scripts =
+      command.id == CommandId::kExec && plan.form == CrossShardPlan::Form::kGather && !findings.gathers_scripts;
   if (may_split_scripts && !planted::is(planted::Bug::kScriptsRunByHalf)) split_by_scripts(plan, session, state);
   return {session, command, arguments, plan, id_shard, state};
 }

@@ -114,7 +114,6 @@ bool split_by_scripts(CrossShardPlan& plan, const Session& session, StateMachine
   const SplitPlan::Layout layout{
       .owner_of = [&](std::string_view key) { return owner_of_slot(store.shards(), store::slot_of(key)); },
       .home = store.shards().self,
-      .has_mixed_form = true,
       .splits_scripts = true};
   plan.split = SplitPlan::of_transaction(queued, session.db, store.database_count(), layout);
   if (!plan.split) return false;

@@ -40,15 +40,13 @@ ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, R
       ready_(ready),
       redirects_(redirects) {}
 
-// Returns true if a lock that `matters` was taken up to the log index and is not stuck. A coordinator below level 4 may
-// have acknowledged the write of a stuck lock (withheld_replies.h), so its locks on keys always count.
+// Returns true if a lock that `matters` was taken up to the log index and is not stuck.
 bool ShardGate::has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const {
   const StepChannel& channel = protocol_.channel();
   return std::ranges::any_of(channel.shards().locks.all(), [&](const auto& held) {
     const auto& [id, lock] = held;
     if (lock.index > index || !matters(lock)) return false;
-    return channel.age_us(id, lock) < LockAges::kStuck_us || planted::is(planted::Bug::kScanWaitsForStuckLock) ||
-           (matters == is_lock_on_keys && !has(Feature::kStuckLocks, channel.level_of(id.shard)));
+    return channel.age_us(id, lock) < LockAges::kStuck_us || planted::is(planted::Bug::kScanWaitsForStuckLock);
   });
 }
 

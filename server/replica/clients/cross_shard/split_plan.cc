@@ -97,8 +97,7 @@ bool SplitPlan::add(const commands::Command& command, Arguments arguments, const
     append(owner, command.id, arguments);
     return true;
   }
-  const bool splits_read = layout.has_mixed_form && command.split == commands::Split::kByKey;
-  if (!commands::is_split_write(command) && !splits_read) return false;
+  if (!commands::is_split_write(command) && command.split != commands::Split::kByKey) return false;
   const std::vector<Piece> pieces = layout.divide(command, arguments, positions);
   for (const Piece& piece : pieces) append(piece.shard, command.id, piece.arguments);
   return !pieces.empty();

@@ -34,7 +34,6 @@ class SplitPlan {
     OwnerOf owner_of;
     store::ShardId home = store::kNoShard;  // runs the commands without keys
     std::vector<store::ShardId> all = {};   // if not empty, these shards run the commands that mean all shards
-    bool has_mixed_form = false;            // all of the request's shards have kMixedForm; only then are reads divided
     bool splits_scripts = false;            // a script with keys on one shard runs there (script_shares.h)
     bool merges_scans = false;              // SCAN runs on the shards in `all`, which have kSmallCursors
 

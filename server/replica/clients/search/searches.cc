@@ -94,10 +94,8 @@ bool Searches::answer(Session& session, Pending& head, Arguments arguments, cons
 
 Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& read, Arguments command) {
   const commands::CommandId id = read.id.command;
-  std::vector<std::string_view> arguments(command.begin(), command.end());
-  if (state_.store()->shards().several) keep_older_plan(calls_->network(), arguments);
   Result<commands::PreparedSearch> search =
-      commands::prepare_search(*state_.store(), indexes(), id, arguments, scans_.bytes_max());
+      commands::prepare_search(*state_.store(), indexes(), id, command, scans_.bytes_max());
   if (!search) return search.error();
   Running& running = running_[session.id()];
   running.outcome.reset();
@@ -114,7 +112,7 @@ Status Searches::begin(const Session& session, const PoisonReads::SlicedRead& re
     running.definition = definition_digest(store, running.search.index);
     running.gathering = std::make_unique<ShardScans>(
         *calls_, stamps_, store::encode(store.shards().self, self_.node, self_.boot, ++last_gathered_),
-        commands::resolved_search(store, id, running.search.index, arguments, storage), running.definition,
+        commands::resolved_search(store, id, running.search.index, command, storage), running.definition,
         scans_.bytes_max(), running.search.uses_statistics);
   }
   return Done{};

@@ -94,7 +94,7 @@ void Coordinator::asked(ShardId from, const ShardStep& question) {
 // The client of an earlier term's attempt may still wait at the former leader, which the participants no longer answer.
 bool Coordinator::logs_replies(const AttemptId& id, const store::Decision& decision) const {
   const bool is_inherited = id.term != term_base(channel_.shards()) + channel_.serving_term();
-  return !decision.unjoined_reply.empty() || (is_inherited && group_.state().has(Feature::kInheritedReplies));
+  return !decision.unjoined_reply.empty() || is_inherited;
 }
 
 void Coordinator::finished(ShardId from, const ShardStep& answer) {

@@ -155,17 +155,12 @@ bool Participant::is_blocked(const ShardStep& step, const store::Lock& lock) con
 }
 
 // A request does not queue for a stuck lock. It would hold up later requests for its other keys, and its attempt would
-// keep the locks that it has on other shards. A coordinator below level 4 would answer a refusal by asking again at
-// once.
+// keep the locks that it has on other shards.
 bool Participant::refuse_if_stuck(const ShardStep& request, const store::Lock& lock) {
   if (!conflicts(request, lock, channel_.stuck_locks()) || planted::is(planted::Bug::kLockForDoomedAttempt))
     return false;
-  const ShardId coordinator = request.id.shard;
-  if (!request.wait || coordinator == channel_.shards().self ||
-      has(Feature::kStuckLocks, channel_.level_of(coordinator))) {
-    channel_.send(coordinator,
-                  {.type = ShardStep::Type::kGrant, .id = request.id, .outcome = StepOutcome::kBusy, .wait = true});
-  }
+  channel_.send(request.id.shard,
+                {.type = ShardStep::Type::kGrant, .id = request.id, .outcome = StepOutcome::kBusy, .wait = true});
   return true;
 }
 

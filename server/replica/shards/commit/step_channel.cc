@@ -104,7 +104,7 @@ const StepChannel::Progress* StepChannel::progress_of(ShardId shard) const {
 
 Consent StepChannel::consent_for(ShardId coordinator) const {
   const auto offset = offsets_.find(coordinator);
-  if (!group_.state().has(Feature::kParticipantConsent) || offset == offsets_.end()) return {};
+  if (offset == offsets_.end()) return {};
   return {.given = true,
           .clock_lead_ms = std::min(offset->second.current_ms, offset->second.previous_ms),
           .wall_offset_ms = store().wall_offset_ms()};

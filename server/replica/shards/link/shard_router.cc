@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "server/commands/feature_level.h"
 #include "server/replica/group/group.h"
 
 namespace redraft::replica {
@@ -101,7 +100,7 @@ bool ShardRouter::transmit(std::uint64_t id, Call& call) {
     return true;
   }
   const bool is_shard = call.destination != ShardRoutes::kOwnGroup && call.destination <= kShardIdMax;
-  if (is_shard ? !map_.attached() || map_.has_left(call.destination) : !group_.supports(Feature::kShards)) return false;
+  if (is_shard && (!map_.attached() || map_.has_left(call.destination))) return false;
   const auto hop = routes_.link_to(call.destination, lane_for(call.channel, call.request.size()));
   if (!hop) return false;
   ShardEnvelope sent = envelope(EnvelopeKind::kRequest, call.destination);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "server/commands/feature_level.h"
 #include "server/replica/group/group.h"
 
 namespace redraft::replica {
@@ -180,13 +179,12 @@ std::vector<MemberAddress> ShardRoutes::relaying_followers(ShardId destination) 
   const auto add = [&addresses](std::string_view text) {
     if (const std::optional<MemberAddress> address = parse_member_address(text)) addresses.push_back(*address);
   };
-  const ShardDescription* const description = map_.find(destination);
-  if (description != nullptr && has(Feature::kRelays, description->level)) {
+  if (const ShardDescription* const description = map_.find(destination)) {
     for (const ShardDescription::Member& member : description->members) {
       if (member.node != description->leader) add(member.address);
     }
   }
-  if (group_.raft() != nullptr && group_.supports(Feature::kRelays)) {
+  if (group_.raft() != nullptr) {
     for (const raft::Member& member : group_.raft()->configuration().members()) {
       if (member.id != group_.raft()->id()) add(member.address);
     }
@@ -201,7 +199,7 @@ std::vector<MemberAddress> ShardRoutes::relay_candidates(ShardId destination) co
   for (const auto& [shard, description] : map_.others()) {
     if (addresses.size() == count_max) break;
     const auto route = routes_.find(shard);
-    if (route == routes_.end() || shard == destination || !has(Feature::kRelays, description.level)) continue;
+    if (route == routes_.end() || shard == destination) continue;
     if (answers(route->second.direct)) addresses.push_back(route->second.direct.address);
   }
   return addresses;

@@ -161,10 +161,9 @@ struct Learner {
   void fields(auto& codec) { codec(node, shard); }
 };
 
-// From a copy of a lost shard. Another shard checks its map, slots and unfinished attempts before the copy may replace
-// the lost one. The result is a Confirmation.
+// The map, slots and unfinished attempts of a copy of a lost shard, which another shard checks before the copy may
+// replace the lost one. Request 12 of this channel was this record alone, and its number is not used again.
 struct ConfirmLoss {
-  static constexpr RequestId kId{ShardChannel::kMembership, 12};
   ShardId shard = store::kNoShard;
   MapUpdate map;
   std::vector<SlotRun> runs;
@@ -181,8 +180,8 @@ struct Confirmation {
   void fields(auto& codec) { codec(lost_term, map, catalog); }
 };
 
-// The form of ConfirmLoss at feature level 4, with which the copy's slots may differ from those that the shard owns
-// now. The result is a Reclaimed.
+// From a copy to the witness. The copy's slots may differ from those that the shard owns now. The result is a
+// Reclaimed.
 struct Reclaim {
   static constexpr RequestId kId{ShardChannel::kMembership, 14};
   ShardDescription group;
@@ -196,7 +195,7 @@ struct Reclaimed {
   void fields(auto& codec) { codec(confirmation, placement); }
 };
 
-// From the witness of a loss to every shard, at feature level 4. The result is a Holdings.
+// From the witness of a loss to every shard. The result is a Holdings.
 struct ListHoldings {
   static constexpr RequestId kId{ShardChannel::kMembership, 15};
   ClusterRecord cluster;

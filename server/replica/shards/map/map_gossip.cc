@@ -83,7 +83,6 @@ void MapGossip::lead() {
   if (!heartbeat) return;
   heartbeat_us_ = now_.monotonic_us + kMapHeartbeat_us;
   const MapHeartbeat beat{own.version, cluster_digest(), versions_digest(), reports_.own()};
-  // Release 0.3.0 ignores the bytes after a heartbeat.
   broadcast(store::encode(GossipKind::kHeartbeat, beat, beat.report.http_port));
 }
 

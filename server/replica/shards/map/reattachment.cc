@@ -94,7 +94,6 @@ class Reattachment::Checks {
 
 Reattachment::Reattachment(Host& host, ShardMap& map, ShardRouter& router, ShardCalls& calls, const Time& now)
     : host_(host), map_(map), router_(router), calls_(calls), now_(now) {
-  calls_.handle(this, &Reattachment::confirm_loss);
   calls_.handle(this, &Reattachment::reclaim);
   calls_.handle(this, &Reattachment::list_holdings);
 }
@@ -103,25 +102,18 @@ Reattachment::Reattachment(Host& host, ShardMap& map, ShardRouter& router, Shard
 
 void Reattachment::begin(const MemberAddress& witness, const Answer& answer) {
   if (!map_.leads() || !map_.copied()) return answer(CallReply::retry("the cluster is changing"));
-  const ShardId destination = router_.routes().group_at(witness);
-  const bool reconciles = calls_.group().supports(Feature::kReconciledCopies) &&
-                          has(Feature::kReconciledCopies, router_.routes().level_of(destination));
-  const auto confirmed = [this, reconciles, answer](const CallReply& reply) {
+  const auto confirmed = [this, answer](const CallReply& reply) {
     if (!map_.leads() || !map_.copied()) return answer(CallReply::retry("the cluster is changing"));
     if (!reply.is_done()) return answer(reply);
-    if (reconciles) {
-      const std::optional<control::Reclaimed> result = reply.result<control::Reclaimed>();
-      return result ? take_place(result->confirmation, result->placement, answer) : answer(CallReply::malformed());
-    }
-    const std::optional<control::Confirmation> result = reply.result<control::Confirmation>();
-    result ? take_place(*result, std::nullopt, answer) : answer(CallReply::malformed());
+    const std::optional<control::Reclaimed> result = reply.result<control::Reclaimed>();
+    if (!result) return answer(CallReply::malformed());
+    take_place(result->confirmation, result->placement, answer);
   };
-  const ShardRequest request = reconciles ? ShardRequest(control::Reclaim{map_.describe(true), describe_copy(map_)})
-                                          : ShardRequest(describe_copy(map_));
-  calls_.send(destination, request, confirmed, kLossCheck_us + 2 * ShardCalls::kStep_us);
+  calls_.send(router_.routes().group_at(witness), control::Reclaim{map_.describe(true), describe_copy(map_)}, confirmed,
+              kLossCheck_us + 2 * ShardCalls::kStep_us);
 }
 
-void Reattachment::take_place(const control::Confirmation& confirmation, const std::optional<Placement>& placement,
+void Reattachment::take_place(const control::Confirmation& confirmation, const Placement& placement,
                               const Answer& answer) {
   const auto& [lost_term, update, catalog] = confirmation;
   if (!router_.load_catalog(catalog, true)) return answer(CallReply::malformed());
@@ -132,13 +124,8 @@ void Reattachment::take_place(const control::Confirmation& confirmation, const s
     answer(applied && witness_is_copy ? CallReply::done(std::string(map_.group_id()))
                                       : CallReply::retry("the map is still spreading"));
   };
-  if (placement) {
-    log_changes(*placement);
-    return calls_.commit(map_change::Reconcile{map_.group_id(), base, *placement, update, now_.wall_ms}, committed);
-  }
-  // The log applies entries in order, so only the result of the second one needs checking.
-  calls_.commit(map_change::Learn{update}, [](bool) {});
-  calls_.commit(map_change::Reattach{map_.group_id(), base}, committed);
+  log_changes(placement);
+  calls_.commit(map_change::Reconcile{map_.group_id(), base, placement, update, now_.wall_ms}, committed);
 }
 
 void Reattachment::log_changes(const Placement& placement) const {
@@ -172,10 +159,7 @@ void Reattachment::found_cluster_if_alone() {
 void Reattachment::reclaim(const control::Reclaim& request, const Answer& answer) {
   const ShardId lost = request.copy.shard;
   if (request.copy.map.cluster.id != map_.cluster().id) return answer(CallReply::malformed());
-  const bool can_survey = map_.attached() && std::ranges::all_of(router_.shards(), [&](ShardId shard) {
-                            return shard == lost || has(Feature::kReconciledCopies, router_.level_of(shard));
-                          });
-  if (!can_survey) {
+  if (!map_.attached()) {
     return confirm_loss(request.copy, [this, lost, answer](const CallReply& reply) {
       const ShardDescription* const last = map_.find(lost);
       if (!reply.is_done() || last == nullptr) return answer(reply);
@@ -266,43 +250,17 @@ void Reattachment::place(const control::Reclaim& request, ShardId shard,
 // A witness that is a copy itself may have an old map, so it confirms a loss only if no original is left at all.
 void Reattachment::confirm_loss(const control::ConfirmLoss& request, const Answer& answer) {
   const auto candidate = std::make_shared<const Candidate>(request);
-  if (candidate->map.cluster.id != map_.cluster().id) return answer(CallReply::malformed());
   if (map_.fenced())
     return answer(CallReply::failed("ERR That node has stopped serving: meet a node of another shard"));
-  if (!map_.attached() && candidate->shard == map_.self()) {
+  if (candidate->shard == map_.self()) {
     return answer(CallReply::failed("ERR Both groups are copies of the same shard"));
   }
   const auto checks = std::make_shared<Checks>([this, candidate, answer](const std::string& error) {
     answer(error.empty() ? confirm_unchanged(*candidate) : CallReply::failed(error));
   });
-  if (map_.attached()) {
-    ask_other_shards(candidate, checks);
-  } else {
-    for (const ShardDescription& original : candidate->map.shards) probe_original(original, candidate->shard, checks);
-    for (const auto& [shard, original] : map_.others()) probe_original(original, candidate->shard, checks);
-  }
+  for (const ShardDescription& original : candidate->map.shards) probe_original(original, candidate->shard, checks);
+  for (const auto& [shard, original] : map_.others()) probe_original(original, candidate->shard, checks);
   checks->all_started();
-}
-
-// Only the source of a move knows of it until the target has announced the slots, so every shard that answers is asked.
-void Reattachment::ask_other_shards(const std::shared_ptr<const Candidate>& candidate,
-                                    const std::shared_ptr<Checks>& checks) {
-  checks->begin();
-  calls_.repeat({candidate->shard, control::Inquire{}, kLossCheck_us}, [checks](const CallReply& reply) {
-    checks->end(reply.is_final() ? kOriginalRunsError : std::string_view());
-  });
-  const ShardRequest inspection = control::Inspect{map_.cluster(), every_slot()};
-  for (const auto& [shard, description] : map_.others()) {
-    if (shard == candidate->shard) continue;
-    checks->begin();
-    calls_.send(shard, inspection, [candidate, checks](const CallReply& reply) {
-      const std::optional<control::Inspection> known = reply.result<control::Inspection>();
-      if (!known) return checks->end({});
-      store::SlotSet imported;
-      for (const auto& [id, slots] : candidate->attempts) imported.add(slots);
-      checks->end(copy_fits(*candidate, known->runs, imported) ? std::string_view() : kSlotsMovedError);
-    });
-  }
 }
 
 void Reattachment::probe_original(const ShardDescription& original, ShardId copied,

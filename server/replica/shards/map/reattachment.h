@@ -30,8 +30,7 @@ class Reattachment {
   using Candidate = control::ConfirmLoss;
   class Checks;
 
-  void take_place(const control::Confirmation& confirmation, const std::optional<Placement>& placement,
-                  const Answer& answer);
+  void take_place(const control::Confirmation& confirmation, const Placement& placement, const Answer& answer);
   void log_changes(const Placement& placement) const;
   void reclaim(const control::Reclaim& request, const Answer& answer);
   void survey(const std::shared_ptr<const control::Reclaim>& request, ShardId shard, const Answer& answer);
@@ -39,7 +38,6 @@ class Reattachment {
              const Answer& answer);
   void list_holdings(const control::ListHoldings& request, const Answer& answer);
   void confirm_loss(const control::ConfirmLoss& request, const Answer& answer);
-  void ask_other_shards(const std::shared_ptr<const Candidate>& candidate, const std::shared_ptr<Checks>& checks);
   void probe_original(const ShardDescription& original, ShardId copied, const std::shared_ptr<Checks>& checks);
   [[nodiscard]] CallReply confirm_unchanged(const Candidate& candidate);
   [[nodiscard]] CallReply confirmation(const Candidate& candidate, const ShardDescription& lost);

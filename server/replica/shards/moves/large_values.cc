@@ -15,8 +15,7 @@ constexpr std::uint64_t kRoundBytesPerValueByte = 4;
 }  // namespace
 
 bool LargeValues::is_large(const store::Key& key) const {
-  return key.object() != nullptr && key.object()->memory() >= kLargeValueBytes &&
-         ValueCopy::supports(*key.object(), target_level_);
+  return key.object() != nullptr && key.object()->memory() >= kLargeValueBytes && ValueCopy::supports(*key.object());
 }
 
 bool LargeValues::encode(store::Store& store, const Name& name, bool locked, store::Encoder& piece,
@@ -25,7 +24,7 @@ bool LargeValues::encode(store::Store& store, const Name& name, bool locked, sto
   const store::Key* const key = commands::peek_key(store, name.first, name.second);
   const store::Object* const value = key == nullptr ? nullptr : key->object();
   if (const auto known = values_.find(name); known != values_.end()) {
-    if (known->second != value || !ValueCopy::supports(*value, target_level_)) value_ended(*known->second);
+    if (known->second != value || !ValueCopy::supports(*value)) value_ended(*known->second);
   }
   if (!values_.contains(name)) {
     if (key == nullptr || !is_large(*key)) {
@@ -35,14 +34,14 @@ bool LargeValues::encode(store::Store& store, const Name& name, bool locked, sto
     }
     value_ended(*value);  // it may have been copied under another name
     values_[name] = value;
-    copies_[value] = {name, ValueCopy::of(store, *value, target_level_)};
+    copies_[value] = {name, ValueCopy::of(store, *value)};
     commands::encode_key(store, name.first, name.second, nullptr, piece, breather);
   }
   if (budget_ == 0) budget_ = kRoundBytesPerValueByte * std::max(value->memory(), kLargeValueBytes);
 
   ValueCopy& copy = *find(*value);
   store::Encoder edits;
-  const bool is_current = copy.encode(edits, bytes_max) && (!locked || copy.finish(edits, bytes_max, breather));
+  const bool is_current = copy.encode(edits, bytes_max) && (!locked || copy.finish(edits, bytes_max));
   const bool is_final = is_current && locked;
   budget_ = is_current ? 0 : budget_ - std::min<std::uint64_t>(budget_, edits.size());
   is_pausing_ = !is_current && edits.size() < bytes_max;

@@ -18,9 +18,6 @@ class LargeValues final : public store::ValueObserver {
  public:
   using Name = std::pair<std::uint32_t, std::string>;  // database and key
 
-  // `target_level` is the feature level of the shard that gets the values.
-  explicit LargeValues(std::uint32_t target_level) : target_level_(target_level) {}
-
   // Returns whether the key's value should be sent in parts.
   [[nodiscard]] bool is_large(const store::Key& key) const;
 
@@ -60,7 +57,6 @@ class LargeValues final : public store::ValueObserver {
 
   [[nodiscard]] ValueCopy* find(const store::Object& value) const;
 
-  std::uint32_t target_level_;
   std::map<Name, const store::Object*> values_;
   std::map<const store::Object*, Copy> copies_;  // looked up, never iterated
   // The bytes that the present key may still take in this round, or 0 between keys. Clients may change a value faster

@@ -17,8 +17,7 @@ namespace redraft::replica {
 // that they can be sent again. The store must report its mutations to this object, and changes of values to `values`.
 class SlotCopy final : public store::MutationObserver {
  public:
-  SlotCopy(store::SlotSet slots, std::uint32_t target_level)
-      : slots_(std::move(slots)), order_(slots_.slots()), large_(target_level) {}
+  explicit SlotCopy(store::SlotSet slots) : slots_(std::move(slots)), order_(slots_.slots()) {}
 
   [[nodiscard]] const store::SlotSet& slots() const { return slots_; }
   // Returns true once every key has been encoded at least once.

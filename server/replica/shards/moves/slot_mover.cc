@@ -118,9 +118,8 @@ void SlotMover::begin(const store::MoveJob& job, store::SlotSet slots) {
   move_ = std::make_unique<Move>(Move{.id = coordinator_.open(),
                                       .job = job.id,
                                       .target = job.target,
-                                      .copy = SlotCopy(std::move(slots), channel_.level_of(job.target)),
+                                      .copy = SlotCopy(std::move(slots)),
                                       .once_cursor = once_cursors_[job.target]});
-  move_->awaits_consent = group_.state().has(Feature::kOneShiftPerMove);
   channel_.store().observe_mutations(&move_->copy);
   channel_.store().observe_values(&move_->copy.values());
 }

@@ -42,7 +42,7 @@ class SlotMover {
     store::IdempotencyTable::ExportCursor once_cursor;
     Phase phase = Phase::kCopying;
     bool once_ids_sent = false;
-    bool awaits_consent = false;  // piece 0 has no keys, and asks for the target's clock
+    bool awaits_consent = true;  // piece 0 has no keys, and asks for the target's clock
     // Converts all expiry times of this attempt, so that both shards agree on which of them raises an expiry event. Not
     // set without kOneShiftPerMove, where the target chooses a shift for each piece.
     std::optional<std::int64_t> shift_ms = {};

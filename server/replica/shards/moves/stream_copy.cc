@@ -170,34 +170,29 @@ class StreamStateCopy {
 
 class StreamCopy final : public ValueCopy {
  public:
-  StreamCopy(const store::Store& store, const store::Stream& stream, bool groups_in_parts)
-      : store_(store), stream_(stream), entries_(stream) {
-    if (groups_in_parts) pending_.emplace(store, stream);
-  }
+  StreamCopy(const store::Store& store, const store::Stream& stream)
+      : store_(store), stream_(stream), entries_(stream), pending_(store, stream) {}
 
   void entry_erased(const store::Object& /*value*/, store::StreamId id) override { entries_.erased(id); }
   void pending_changed(const store::Object& /*value*/, std::string_view group, store::StreamId id) override {
-    if (pending_) pending_->changed(group, id);
+    pending_.changed(group, id);
   }
   void consumer_removed(const store::Object& /*value*/, std::string_view group, std::string_view name) override {
-    if (pending_) pending_->removed(group, name);
+    pending_.removed(group, name);
   }
   void group_removed(const store::Object& /*value*/, std::string_view group) override {
-    if (pending_) pending_->removed(group, std::nullopt);
+    pending_.removed(group, std::nullopt);
   }
 
   bool encode(store::Encoder& to, std::size_t bytes_max) override {
-    return entries_.encode(to, bytes_max) && (!pending_ || pending_->encode(to, bytes_max));
+    return entries_.encode(to, bytes_max) && pending_.encode(to, bytes_max);
   }
 
-  [[nodiscard]] std::uint64_t backlog() const override {
-    return entries_.backlog() + (pending_ ? pending_->backlog() : 0);
-  }
+  [[nodiscard]] std::uint64_t backlog() const override { return entries_.backlog() + pending_.backlog(); }
 
-  bool finish(store::Encoder& to, std::size_t bytes_max, store::Breather& breather) override {
-    if (!state_) commands::put_stream_state(store_, stream_, !pending_, to, breather);
-    if (!pending_) return true;
+  bool finish(store::Encoder& to, std::size_t bytes_max) override {
     if (!state_) {
+      commands::put_stream_state(stream_, to);
       const store::StreamProducers& producers = stream_.producers();
       put_edit(to, ValueEdit::kProducerState).number(producers.limits.duration_s).number(producers.limits.messages);
       to.number(producers.totals.added).number(producers.totals.duplicates);
@@ -210,15 +205,14 @@ class StreamCopy final : public ValueCopy {
   const store::Store& store_;
   const store::Stream& stream_;
   StreamEntriesCopy entries_;
-  std::optional<PendingCopy> pending_;
+  PendingCopy pending_;
   std::optional<StreamStateCopy> state_;
 };
 
 }  // namespace
 
-std::unique_ptr<ValueCopy> make_stream_copy(const store::Store& store, const store::Stream& stream,
-                                            bool groups_in_parts) {
-  return std::make_unique<StreamCopy>(store, stream, groups_in_parts);
+std::unique_ptr<ValueCopy> make_stream_copy(const store::Store& store, const store::Stream& stream) {
+  return std::make_unique<StreamCopy>(store, stream);
 }
 
 }  // namespace redraft::replica

@@ -7,9 +7,7 @@
 
 namespace redraft::replica {
 
-// Returns the ValueCopy for a stream. With `groups_in_parts`, which needs kAllValuesInParts at the target, pending
-// entries are copied while clients change them. Otherwise all groups are sent in one edit at the end.
-[[nodiscard]] std::unique_ptr<ValueCopy> make_stream_copy(const store::Store& store, const store::Stream& stream,
-                                                          bool groups_in_parts);
+// Returns the ValueCopy for a stream, which copies the pending entries while clients change them.
+[[nodiscard]] std::unique_ptr<ValueCopy> make_stream_copy(const store::Store& store, const store::Stream& stream);
 
 }  // namespace redraft::replica

@@ -79,7 +79,7 @@ class ListCopy final : public ValueCopy {
 
   [[nodiscard]] std::uint64_t backlog() const override { return changes_.size() + list_.held() - count_; }
 
-  bool finish(store::Encoder& to, std::size_t /*bytes_max*/, store::Breather& /*breather*/) override {
+  bool finish(store::Encoder& to, std::size_t /*bytes_max*/) override {
     if (list_.type() == store::Type::kJson) put_edit(to, ValueEdit::kJsonFromPages);
     return true;
   }
@@ -138,7 +138,7 @@ class TableCopy final : public ValueCopy {
 
   // Removes the fields that have expired but are not freed yet, so that a shard with a slower clock does not revive
   // them.
-  bool finish(store::Encoder& to, std::size_t bytes_max, store::Breather& /*breather*/) override {
+  bool finish(store::Encoder& to, std::size_t bytes_max) override {
     if (!std::exchange(has_noted_expired_, true) && value_.expires()) {
       for (std::string& field : hash().expiring().due_names(value_.held())) changed_.insert(std::move(field));
     }
@@ -258,7 +258,7 @@ class ArrayCopy final : public ValueCopy {
     return erased_.size() + changed_.size() + (scanned() ? 0 : array_.size());
   }
 
-  bool finish(store::Encoder& to, std::size_t /*bytes_max*/, store::Breather& /*breather*/) override {
+  bool finish(store::Encoder& to, std::size_t /*bytes_max*/) override {
     put_edit(to, ValueEdit::kArrayState).number(array_.next_index()).number(array_.slice_size());
     return true;
   }
@@ -309,7 +309,7 @@ class BloomCopy final : public ValueCopy {
   }
 
   // The shape has the layers' counts of items.
-  bool finish(store::Encoder& to, std::size_t /*bytes_max*/, store::Breather& /*breather*/) override {
+  bool finish(store::Encoder& to, std::size_t /*bytes_max*/) override {
     put_shape(to);
     return true;
   }
@@ -341,16 +341,11 @@ class BloomCopy final : public ValueCopy {
 
 }  // namespace
 
-bool ValueCopy::supports(const store::Object& value, std::uint32_t level) {
-  const bool has_all_edits = has(Feature::kAllValuesInParts, level);
-  if (value.type() == store::Type::kStream) {
-    return has_all_edits || !static_cast<const store::Stream&>(value).has_redis8_state();
-  }
-  if (value.type() == store::Type::kList) return true;
-  return !value.small() && (has_all_edits || (store::record_of(value.type()).moves_in_parts && !value.expires()));
+bool ValueCopy::supports(const store::Object& value) {
+  return value.type() == store::Type::kStream || value.type() == store::Type::kList || !value.small();
 }
 
-std::unique_ptr<ValueCopy> ValueCopy::of(const store::Store& store, const store::Object& value, std::uint32_t level) {
+std::unique_ptr<ValueCopy> ValueCopy::of(const store::Store& store, const store::Object& value) {
   switch (value.type()) {
     case store::Type::kList:
       return std::make_unique<ListCopy<store::List>>(static_cast<const store::List&>(value));
@@ -359,7 +354,7 @@ std::unique_ptr<ValueCopy> ValueCopy::of(const store::Store& store, const store:
     case store::Type::kString:
       return std::make_unique<StringCopy>(static_cast<const store::LongString&>(value));
     case store::Type::kStream:
-      return make_stream_copy(store, static_cast<const store::Stream&>(value), has(Feature::kAllValuesInParts, level));
+      return make_stream_copy(store, static_cast<const store::Stream&>(value));
     case store::Type::kArray:
       return std::make_unique<ArrayCopy>(static_cast<const store::Array&>(value));
     case store::Type::kBloom:

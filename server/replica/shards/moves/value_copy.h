@@ -15,11 +15,10 @@ namespace redraft::replica {
 // to it.
 class ValueCopy : public store::ValueObserver {
  public:
-  // Returns whether a value can be copied in parts in its present state, to a shard with that feature level.
-  [[nodiscard]] static bool supports(const store::Object& value, std::uint32_t level);
+  // Returns whether a value can be copied in parts in its present state.
+  [[nodiscard]] static bool supports(const store::Object& value);
   // The value must be supported. It and the store must outlive the result's use.
-  [[nodiscard]] static std::unique_ptr<ValueCopy> of(const store::Store& store, const store::Object& value,
-                                                     std::uint32_t level);
+  [[nodiscard]] static std::unique_ptr<ValueCopy> of(const store::Store& store, const store::Object& value);
 
   // Appends edits until `to` has about `bytes_max` bytes. Returns true if they bring the target up to date.
   [[nodiscard]] virtual bool encode(store::Encoder& to, std::size_t bytes_max) = 0;
@@ -27,9 +26,7 @@ class ValueCopy : public store::ValueObserver {
   [[nodiscard]] virtual std::uint64_t backlog() const = 0;
   // Appends what is sent only once, when the value can no longer change and `encode` has returned true. Returns false
   // if more is left after about `bytes_max` bytes.
-  [[nodiscard]] virtual bool finish(store::Encoder& /*to*/, std::size_t /*bytes_max*/, store::Breather& /*breather*/) {
-    return true;
-  }
+  [[nodiscard]] virtual bool finish(store::Encoder& /*to*/, std::size_t /*bytes_max*/) { return true; }
 };
 
 }  // namespace redraft::replica

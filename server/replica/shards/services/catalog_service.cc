@@ -36,10 +36,6 @@ bool is_valid_catalog_change(const UserChange& change) {
   return true;
 }
 
-bool has_hashed_password(const UserChange& change) {
-  return change.settings && std::ranges::any_of(change.words, local::is_hashed_requirepass);
-}
-
 struct CatalogChanged {
   std::string reply;       // for the client
   CatalogVersion version;  // that has the change; empty if nothing has changed
@@ -137,9 +133,6 @@ void CatalogService::log_changes(const Change& request, const Finish& finish) {
     return finish(CallReply::failed("ERR The home shard does not accept this change"));
   }
   if (!calls_.leads_home()) return finish(CallReply::retry());
-  if (!calls_.group().supports(Feature::kHashedRequirepass) && std::ranges::any_of(changes, has_hashed_password)) {
-    return finish(CallReply::failed("ERR A hashed requirepass needs feature level 4 in the home shard"));
-  }
   struct Outcome {
     std::size_t awaited = 0;
     bool unknown = false;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/planted.h"
-#include "server/commands/feature_level.h"
 #include "server/commands/search/changes.h"
 #include "server/replica/shards/commit/whole_shards.h"
 #include "server/replica/state/entry_payload.h"
@@ -97,16 +96,9 @@ std::optional<CallReply> IndexChanges::begin_attempt(Change& change) {
   const bool drops = id == commands::CommandId::kFtDropindex || id == commands::CommandId::kFtDrop;
   const Status valid = drops ? search::check_documents_known(store, words) : search::check_change(store, words);
   if (!valid) return CallReply::failed(valid.error().message);
-  const std::vector<ShardId> shards = calls_.network().shards();
-  unsigned level = commands::kNewestLevel;
-  for (const ShardId shard : shards) level = std::min(level, calls_.network().level_of(shard));
-  const Status fits = search::check_language_options(store, words, has(Feature::kLanguageOptions, level));
-  if (!fits) return CallReply::failed(fits.error().message);
-  // Without kDefinitionLocks, only a lock on all keys keeps a move from undoing the change at its target.
-  const bool locks_keys = search::drops_documents(words) || !has(Feature::kDefinitionLocks, level) ||
-                          planted::is(planted::Bug::kDefinitionsLockKeys);
+  const bool locks_keys = search::drops_documents(words) || planted::is(planted::Bug::kDefinitionsLockKeys);
   const LockScope scope = locks_keys ? LockScope::kWholeShard : LockScope::kScripts;
-  change.attempt = protocol_.attempts().begin(kNoSession, shard_locks(shards, scope));
+  change.attempt = protocol_.attempts().begin(kNoSession, shard_locks(calls_.network().shards(), scope));
   return std::nullopt;
 }
 

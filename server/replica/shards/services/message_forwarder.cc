@@ -28,17 +28,6 @@ MessageForwarder::MessageForwarder(ShardCalls& calls, const Settings& settings)
   calls_.handle(this, &MessageForwarder::receive);
 }
 
-// A shard whose level is not known yet has just joined, or has not been heard from by this new leader.
-bool MessageForwarder::should_be_open() const {
-  if (!settings_.values().logs_publish || !calls_.group().supports(Feature::kLoggedMessages)) return false;
-  const ShardNetwork& network = calls_.network();
-  return std::ranges::all_of(network.shards(), [&](ShardId shard) {
-    const std::uint32_t level = network.level_of(shard);
-    return shard == calls_.shard().self || has(Feature::kLoggedMessages, level) ||
-           (level == 0 && shard != network.home());
-  });
-}
-
 void MessageForwarder::turn() {
   if (!calls_.leads() || !calls_.shard().active()) return;
   const MessageOutbox::Counts counts = outbox_.counts();
@@ -54,7 +43,8 @@ void MessageForwarder::log_progress(const MessageOutbox::Counts& counts) {
   if (group.resolved_batch() < progress_batch_ || !group.takes_writes()) return;
   if (counts.is_open && calls_.now_us() < next_check_us_) return;
   next_check_us_ = calls_.now_us() + kProgressInterval_us;
-  const OutboxChange change{calls_.shard().several && !calls_.leads_home() && should_be_open(), outbox_.confirmed()};
+  const OutboxChange change{calls_.shard().several && !calls_.leads_home() && settings_.values().logs_publish,
+                            outbox_.confirmed()};
   if (change.is_open == counts.is_open && change.forwarded == counts.forwarded) return;
   const std::string encoded = store::encode(change);
   const std::array<std::string_view, 3> words{"messages", shard_messages::kOutbox, encoded};
@@ -82,7 +72,7 @@ void MessageForwarder::send_batch() {
 }
 
 void MessageForwarder::receive(const Forward& request, const ShardCalls::Answer& answer) {
-  if (!calls_.leads_home() || !calls_.group().supports(Feature::kLoggedMessages)) return answer(CallReply::retry());
+  if (!calls_.leads_home()) return answer(CallReply::retry());
   if (!calls_.group().room_for(std::min(request.batch.messages.size(), kPayloadMax))) return answer(CallReply::retry());
   const std::array<std::string, 2> words{std::string(shard_messages::kBatch), store::encode(request.batch)};
   calls_.log(commands::CommandId::kShardMessages, words, [answer](std::optional<std::string_view> reply) {

@@ -19,7 +19,6 @@ class MessageForwarder {
  private:
   struct Forward;
 
-  [[nodiscard]] bool should_be_open() const;
   void log_progress(const MessageOutbox::Counts& counts);
   void send_batch();
   void receive(const Forward& request, const ShardCalls::Answer& answer);

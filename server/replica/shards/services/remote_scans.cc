@@ -30,11 +30,6 @@ std::uint64_t definition_digest(const store::Store& store, std::string_view name
   return stored ? (std::uint64_t{stored->size()} << 32U) | crc32c(search::without_graph_mark(*stored)) : 0;
 }
 
-bool has_older_shard(const ShardNetwork& network) {
-  const auto is_older = [&network](ShardId shard) { return !has(Feature::kShardSearchPlans, network.level_of(shard)); };
-  return std::ranges::any_of(network.shards(), is_older);
-}
-
 RemoteScans::RemoteScans(ShardCalls& calls, SearchScans& scans, WritePauses& write_pauses)
     : calls_(calls), local_(scans), write_pauses_(write_pauses) {
   calls_.network().serve(ShardChannel::kSearch, [this](std::string_view request, ShardNetwork::Respond respond) {
@@ -72,7 +67,6 @@ void RemoteScans::fetch(ScanRequest request, ShardNetwork::Respond respond) {
   const bool is_new = found == scans_.end() || found->second.number < request.scan;
   if (is_new && request.offset == 0 && request.arguments.size() >= 2) {
     if (found != scans_.end()) drop(found);
-    keep_older_plan(calls_.network(), request.arguments);
     Scan scan{.stage = request.kind == ScanRequest::Kind::kPrepare ? Stage::kPreparing : Stage::kEnding,
               .number = request.scan,
               .definition = request.definition,

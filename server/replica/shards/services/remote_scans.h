@@ -18,16 +18,6 @@ namespace redraft::replica {
 // Returns a digest of the definition of the index with this name, which is equal on all shards, or 0 if there is none.
 [[nodiscard]] std::uint64_t definition_digest(const store::Store& store, std::string_view name);
 
-// Returns true if a node without kShardSearchPlans may take part in a search.
-[[nodiscard]] bool has_older_shard(const ShardNetwork& network);
-// Makes an FT.AGGREGATE divide its work between scan and merge as the nodes of such a release do.
-template <class Word>
-void keep_older_plan(const ShardNetwork& network, std::vector<Word>& command) {
-  if (command.size() >= 3 && search::is_word(command[0], "FT.AGGREGATE") && has_older_shard(network)) {
-    command.insert(command.begin() + 3, "WITHCOUNT");
-  }
-}
-
 // A leader's side of ShardScans. It runs the scans that any node asks for, and keeps each result until the node has
 // fetched all of its pieces.
 class RemoteScans {

@@ -45,7 +45,7 @@ ShardScans::ShardScans(ShardCalls& calls, Stamps& stamps, std::string id, std::s
       stamps_(stamps),
       bytes_max_(bytes_max),
       request_{.search = std::move(id), .definition = definition, .arguments = {arguments.begin(), arguments.end()}} {
-  if (uses_statistics && !has_older_shard(calls_.network())) request_.statistics = commands::kGatherStatistics;
+  if (uses_statistics) request_.statistics = commands::kGatherStatistics;
   begin_attempt(0);
 }
 
