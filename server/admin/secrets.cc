@@ -78,9 +78,7 @@ std::vector<http::Problem> diagnose_secrets(const std::vector<Shard>& shards, co
   diagnose_secret("cluster-secret", nodes_holding(shards, "secret_cluster"), problems);
   std::vector<Holder> holders = nodes_holding(shards, "secret_proxy");
   for (const http::Proxy& proxy : proxies) {
-    // A proxy of release 0.5.0 does not report its secret, and cannot change it.
-    const std::string_view reported = proxy.report.part("secret");
-    const std::string_view id = reported.empty() ? proxy.report.part("proven_secret") : reported;
+    const std::string_view id = proxy.report.part("secret");
     if (!id.empty()) holders.push_back({"the proxy at " + proxy.address(), id, proxy.report.part("secret_also")});
   }
   diagnose_secret("proxy-secret", holders, problems);

@@ -17,18 +17,16 @@ constexpr double kMemoryCloseShown_s = 60;
 constexpr std::size_t kProxyProblemsMax = 10;
 
 bool is_silent(const Proxy& proxy) {
-  // A proxy of release 0.5.0 asks one of at most nine members each second.
-  return proxy.report.part_number("silent_seconds") > proxy.figure("interval_seconds").value_or(9) + kReportLate_s;
+  return proxy.report.part_number("silent_seconds") > proxy.report.part_number("interval_seconds") + kReportLate_s;
 }
 
 // Anybody can pose as a proxy that is refused, so that is only a note.
 Problem refusal_of(const Proxy& proxy) {
-  const bool is_early = proxy.report.part("refused") == "level";
+  const bool is_old = proxy.report.part("refused") == "level";
   return {Problem::Severity::kNote,
           fmt::format("A proxy at {} is refused: {}.", proxy.address(),
-                      is_early ? "the cluster is below feature level 5" : "its proxy-secret is not that of the node"),
-          is_early ? "Finish the upgrade with redraft-admin upgrade finalize."
-                   : "Give the proxy and all nodes the same proxy-secret."};
+                      is_old ? "its release is too old" : "its proxy-secret is not that of the node"),
+          is_old ? "Upgrade the proxy." : "Give the proxy and all nodes the same proxy-secret."};
 }
 
 }  // namespace

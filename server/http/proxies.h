@@ -12,8 +12,7 @@
 
 namespace redraft::http {
 
-// A standalone proxy, as a line of INFO proxies describes it. A proxy of release 0.5.0 has only an address and a
-// version, and one that the node has refused only an address.
+// A standalone proxy, as a line of INFO proxies describes it. A proxy that the node has refused has only an address.
 struct Proxy {
   Info::Field report;
 

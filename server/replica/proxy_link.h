@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -13,7 +12,6 @@
 
 #include "server/proxy_protocol/ids.h"
 #include "server/proxy_protocol/positions.h"
-#include "server/store/idempotency_table.h"
 
 namespace redraft::replica {
 
@@ -80,8 +78,7 @@ struct IssuedTicket {
   bool needs_no_password = false;
 };
 
-// The state of a proxied connection whose proxy understands proxy-note push messages. Connections from proxies of
-// earlier releases, and connections that multiplex the reads of several clients, have no ProxyLink.
+// The state of a proxied client, from the time when the leader has accepted its handshake.
 struct ProxyLink {
   std::uint64_t client_id = 0;  // the reply to CLIENT ID, the same at every leader
   std::uint64_t handshake_us = 0;
@@ -106,10 +103,7 @@ struct ProxyLink {
   std::uint64_t recorded_term = 0;
   std::uint64_t last_write = 0;  // the number of the newest request that was known to write; 0: none
 
-  std::optional<MessageCursor> cursor = {};  // unset if the proxy does not understand positions
-
-  // The CLIENT ONCE ids of the requests that the proxy resends on this connection, in pipeline order.
-  std::vector<store::IdempotencyTable::Id> resent_ids = {};
+  std::optional<MessageCursor> cursor = {};  // set when the first session begins
 
   // For the channels on which queued commands publish: the receivers at the home shard, where proxied clients
   // subscribe. The flag is true for a shard channel.
@@ -124,9 +118,8 @@ struct ProxyLink {
 // number on the connection.
 struct ProxySession {
   std::uint64_t term = 0;
-  bool may_defer = false;               // the proxy understands -DEFERRED, and can still send requests
+  bool may_defer = true;                // the proxy can still send requests
   bool logs_publish = false;            // the proxy takes PUBLISH for a write of this session
-  bool resends_long_reads = false;      // after a deferral, the proxy does not announce a write after the first read
   std::uint64_t confirmed = 0;          // the proxy has the replies up to this request
   std::uint64_t writes_until = 0;       // a request that may write follows the requests before this one
   std::uint64_t sure_writes_until = 0;  // the same for a request that cannot be a mere read
@@ -144,16 +137,6 @@ struct ProxySession {
   [[nodiscard]] bool needs_confirmation_before(std::uint64_t number) const {
     return may_defer && number - 1 > confirmed && (number > recoverable + 1 || unrecoverable > confirmed);
   }
-};
-
-// Says which client each request comes from, on a connection on which a proxy of release 0.4.0 multiplexes reads.
-struct SharedReaders {
-  static constexpr std::size_t kIdSize = sizeof(std::uint64_t);
-  struct Run {
-    std::uint64_t first_request = 0;  // the request's number on the connection
-    std::string client_ids;           // one little-endian id for each request from `first_request` on
-  };
-  std::deque<Run> runs;
 };
 
 }  // namespace redraft::replica

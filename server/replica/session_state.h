@@ -56,18 +56,16 @@ struct ProxyState {
   bool watches = false;
   // Another node passes on the bytes of a standalone proxy, which may only prove itself.
   bool is_relayed = false;
-  // The number of the handshake in which the proxy has proven that it belongs to a node. 0 for an older release.
-  std::uint64_t proven_request = 0;
+  std::uint64_t handshake_request = 0;  // the number of the request that has made the connection `active`
   // A confirmed mark follows this many bytes of the input, so the reads among them need no ReadIndex round.
   std::uint64_t marked_bytes = 0;
   std::unique_ptr<std::string> proof;     // this node's challenge, and after the proxy's proof this node's signature
   std::unique_ptr<ProvenSecrets> proven;  // once the proxy's proof has passed
   std::unique_ptr<LinkRequest> link_request;  // only with Hold::kBecomingLink
   std::unique_ptr<ProxyLink> link;
-  std::unique_ptr<ProxySession> session;   // only with a link
-  std::unique_ptr<SharedReaders> readers;  // only for a connection that multiplexes the reads of several clients
+  std::unique_ptr<ProxySession> session;  // only with a link
 
-  // Returns nullptr unless the client's proxy understands the positions of messages.
+  // Returns nullptr unless the client is proxied, and has begun a session.
   [[nodiscard]] MessageCursor* cursor() const { return link != nullptr && link->cursor ? &*link->cursor : nullptr; }
 };
 

@@ -77,7 +77,8 @@ class LoneHost final : public Host {
     return replica_.client_connected(std::move(address));
   }
   Session& connect_proxy() {
-    return replica_.client_connected({.peer = std::string(kProxySocketAddress), .local = {}, .loopback = true});
+    return replica_.client_connected(
+        {.peer = std::string(kProxySocketAddress), .local = {}, .loopback = true, .on_link = true});
   }
   // Delivers a client's input in the event loop iteration that `begin_turn` started.
   void say(Session& session, std::string_view bytes) {

@@ -58,7 +58,7 @@ void Proxy::client_closes() {
 void Proxy::connect_later() {
   schedule_.after(random_.skewed(100, 30'000), [this, token = token_] {
     if (token != token_) return;
-    number_ = nodes_[target_]->proxy_connects(*this, token_, uses_link_);
+    number_ = nodes_[target_]->proxy_connects(*this, token_, /*as_stream=*/true);
     if (number_ == 0) {
       target_ = random_.below(nodes_.size());
       return connect_later();

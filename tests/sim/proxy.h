@@ -50,7 +50,6 @@ class Proxy final : public ClientEnd {
   const std::uint64_t client_id_;
   Random random_;
   const bool retries_writes_ = !random_.chance(1, 6);
-  const bool uses_link_ = !random_.chance(1, 4);  // otherwise it has the connections of release 0.4.0
   Schedule& schedule_;
   Ledger& ledger_;
   std::vector<Node*> nodes_;  // index 0 is node 1

@@ -112,7 +112,7 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
   const bool shown = session.blocked_command == &command;
   if (monitors_.any() && !shown) {
     const std::size_t count = cost.request_bytes > kShownMax ? 1 : arguments.size();
-    show(&sessions_.sender_of_oldest(session), self_.node, session.db, command, arguments.first(count));
+    show(&session, self_.node, session.db, command, arguments.first(count));
   }
   Statistics::PerCommand& one = statistics_.per_command[static_cast<std::size_t>(command.id)];
   const bool failed = reply.starts_with('-');
@@ -125,7 +125,7 @@ std::uint64_t ClientOutput::executed(const Session& session, const Command& comm
   one.microseconds = one.nanoseconds / 1000;
   if (failed) ++one.failed;
   if (timings_.is_costly(command, cost)) {
-    timings_.command(sessions_.sender_of_oldest(session), command, arguments, cost, now_.wall_ms);
+    timings_.command(session, command, arguments, cost, now_.wall_ms);
   } else {
     timings_.command(command, cost.taken_us, now_.wall_ms);
   }

@@ -38,8 +38,7 @@ std::string CommandNames::own_name(const std::string& name) const {
 const commands::Command* CommandNames::find_renamed(Arguments& arguments,
                                                     std::vector<std::string_view>& storage) const {
   // The proxy port sends its own requests under their real names, and keeps its clients from sending those names.
-  const bool is_of_proxy = arguments.size() > 2 && (commands::equals_ignoring_case(arguments[1], "proxied") ||
-                                                    protocol::has_proxy_id(arguments[2]));
+  const bool is_of_proxy = arguments.size() > 2 && commands::equals_ignoring_case(arguments[1], "proxied");
   if (is_of_proxy && commands::equals_ignoring_case(arguments.front(), "client")) {
     return commands::find_command(arguments);
   }

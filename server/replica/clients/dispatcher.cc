@@ -188,7 +188,6 @@ inline Dispatcher::Outcome Dispatcher::check_id(Session& session, const Command&
   if (const std::string_view why = idempotency_.check(session, command); !why.empty()) {
     return refusals_.refuse(session, &command, why);
   }
-  if (const Outcome consumed = key_router_.keep_resent_order(session, command)) return consumed;
   if (command.id == CommandId::kExec && session.transaction.selected_db && idempotency_.has_run(session)) {
     if (!session.pending.empty()) {  // an earlier transaction sets the database when it is applied
       session.hold(Hold::kOrder);
@@ -247,10 +246,7 @@ Dispatcher::Outcome Dispatcher::dispatch_publish(Session& session, const Command
 }
 
 bool Dispatcher::dispatch_client_once(Session& session, const Command& command, Arguments arguments) {
-  // An id of the proxy's own form is checked and stored differently.
-  const bool is_reserved =
-      (!session.proxy.active || session.on_standalone_link()) && protocol::has_proxy_id(arguments[2]);
-  if (!IdempotencyTable::read(arguments[2]) || is_reserved) {
+  if (!IdempotencyTable::read(arguments[2])) {
     return refusals_.refuse(session, &command,
                             "ERR Invalid CLIENT ONCE id: expected <unix time in milliseconds>-<unique suffix>");
   }

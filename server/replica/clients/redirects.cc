@@ -67,8 +67,6 @@ bool Redirects::awaits_slot_map(Session& session, const Command& command) {
 }
 
 void Redirects::redirect(Session& session, const Command& command, Arguments arguments, resp::Writer& reply) {
-  if (session.proxy.active && !session.address().on_link && commands::is_script_call(command))
-    reply.raw(protocol::kNodeSpeaks);
   std::vector<std::uint32_t> positions;
   if (!arguments.empty()) commands::find_key_positions(command, arguments, positions);
   if (!positions.empty()) {

@@ -33,12 +33,6 @@ bool asks_whether_loading(const commands::Command& command, RequestChecks::Argum
   return arguments.size() == 1 || commands::equals_ignoring_case(arguments[1], "persistence");
 }
 
-bool is_id_of_proxy(const Session& session, std::span<const std::string_view> client_once) {
-  return !session.on_standalone_link() && session.proxy.link != nullptr && !session.transaction.open &&
-         client_once.size() == 3 && protocol::has_proxy_id(client_once[2]) &&
-         store::IdempotencyTable::read(client_once[2]);
-}
-
 }  // namespace
 
 RequestChecks::RequestChecks(const ClientServices& services, Users& users, ConfigSync& config_sync,
@@ -81,7 +75,7 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
       output_.answer(session, [](resp::Writer& reply) { reply.error("BUSY A script is running"); });
       return true;
     }
-    if (ProxiedClients::note_readers(session, arguments) || proxied_.proofs().screen(session, arguments)) return true;
+    if (proxied_.proofs().screen(session, arguments)) return true;
   }
   // A connection that begins with this command stays at its node, because a proxy port needs a leader.
   if (command != nullptr && command->id == CommandId::kClusterBootstrap) session.may_move_to_proxy = false;
@@ -94,12 +88,6 @@ std::optional<bool> RequestChecks::check(Session& session, const Command* comman
       (session.proxy.redirected || !group_.leading() || config_sync_.withholds_data()) &&
       !session.is_proxied_replica()) {
     return redirects_.redirect_or_hold(session, *command, arguments);
-  }
-  // The client has not sent this request, so its permissions do not apply, and MONITOR and the statistics omit it.
-  if (command != nullptr && command->id == CommandId::kClientOnce && is_id_of_proxy(session, arguments)) {
-    session.idempotency_key.set(arguments[2], session.command_number);
-    output_.answer(session, [](resp::Writer& reply) { reply.ok(); });
-    return true;
   }
   if (const std::string why = error_for(session, command, arguments); !why.empty()) {
     return why == kLoadingError ? answer_while_loading(session, *command, arguments)

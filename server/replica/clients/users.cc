@@ -88,8 +88,7 @@ std::string Users::check(const Session& session, const Command& command, Argumen
 void Users::note_denial(const Session* session, const Command& command, Arguments arguments,
                         commands::AclDatabases databases, const store::Store* store, std::string_view context,
                         Time now) {
-  // The proxy repeats a denied read of a shared connection on the client's own connection, where it is noted.
-  if (session == nullptr || session->proxy.readers != nullptr) return;
+  if (session == nullptr) return;
   const std::uint32_t user = session->login.user_id;
   AclVerdict verdict = verdict_of(present(), user, command, arguments, databases, breather_);
   if (verdict.ok() && store != nullptr &&

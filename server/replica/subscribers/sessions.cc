@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/little_endian.h"
 
 namespace redraft::replica {
 
@@ -41,19 +40,6 @@ Session* Sessions::find_client(std::uint64_t client_id) {
   if (const auto found = linked_.find(client_id); found != linked_.end()) return found->second;
   Session* const session = find(client_id);
   return session != nullptr && session->proxy.link == nullptr ? session : nullptr;
-}
-
-const Session& Sessions::sender_of_oldest(const Session& session) {
-  if (session.proxy.readers == nullptr || session.pending.empty()) return session;
-  const std::uint64_t request = session.pending.front().number;
-  for (const SharedReaders::Run& run : session.proxy.readers->runs) {
-    if (request < run.first_request) break;
-    const std::uint64_t offset = (request - run.first_request) * SharedReaders::kIdSize;
-    if (offset + SharedReaders::kIdSize > run.client_ids.size()) continue;
-    const auto found = linked_.find(load_little<std::uint64_t>(run.client_ids.data() + offset));
-    if (found != linked_.end()) return *found->second;
-  }
-  return session;
 }
 
 void Sessions::link(Session& session, const ProxyLink& link) {

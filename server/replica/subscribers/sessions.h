@@ -25,9 +25,6 @@ class Sessions {
   }
   // Finds a session by the id that clients see (Session::client_id).
   [[nodiscard]] Session* find_client(std::uint64_t client_id);
-  // Returns the client that sent the oldest pending request of `session`. That is `session` itself, unless a proxy
-  // multiplexes the reads of several clients on it.
-  [[nodiscard]] const Session& sender_of_oldest(const Session& session);
   // Attaches a proxy link to the session and registers the session under the link's client id. The session must not
   // have a link yet, and the client id must not be in use.
   void link(Session& session, const ProxyLink& link);

@@ -15,8 +15,6 @@ using commands::CommandId;
 constexpr std::size_t kMovableTransactionMax = std::size_t{2} << 20;
 
 constexpr std::string_view kNotJoinedError = "CLUSTERDOWN The shard of this node has not joined its cluster yet";
-constexpr std::string_view kOvertakenError =
-    "ERR The command had no effect, and its reply was lost with the connection to the leader";
 
 namespace {
 
@@ -115,19 +113,6 @@ std::optional<bool> KeyRouter::route(Session& session, const Command& command, A
   if (!keys_.any_foreign(slots)) return std::nullopt;
   if (!slots.serves(first->slot)) return redirect(session, command, first->slot);
   return refusals_.refuse(session, &command, "CROSSSLOT Keys in request don't hash to the same slot");
-}
-
-// A write that was refused, or a script that failed without writing, has left its id unused. If that reply was lost and
-// a later write of the pipeline has run, the resent request must not run either, here or at another shard.
-std::optional<bool> KeyRouter::keep_resent_order(Session& session, const Command& command) {
-  const bool runs = session.transaction.open ? command.id == CommandId::kExec && !session.transaction.aborted
-                                             : command.where == commands::Where::kLeader;
-  if (!runs || !group_.leading() || !Idempotency::is_resent(session)) return std::nullopt;
-  if (gate_.hold_for_earlier_attempts(session)) return false;
-  if (!idempotency_.is_overtaken(session)) return std::nullopt;
-  if (command.id == CommandId::kExec) watched_keys_.end_transaction(session);
-  refusals_.answer_error(session, command, kOvertakenError);
-  return true;
 }
 
 void KeyRouter::collect_keys(const Session& session, const Command& command, Arguments arguments) {

@@ -23,9 +23,6 @@ class KeyRouter {
   // Returns nothing if the request is to be dispatched as in a cluster of one shard. Otherwise returns whether it is
   // consumed.
   [[nodiscard]] std::optional<bool> route(Session& session, const commands::Command& command, Arguments arguments);
-  // Refuses a write that the proxy resends if a later write of its pipeline has overtaken it. Returns nothing if the
-  // request may run, and otherwise whether it is consumed.
-  [[nodiscard]] std::optional<bool> keep_resent_order(Session& session, const commands::Command& command);
   // Returns true if the request is for another shard, whose limits apply to it instead of this one's.
   [[nodiscard]] bool runs_elsewhere(const Session& session, const commands::Command& command, Arguments arguments);
   // Returns true if the request that is being dispatched only continues to wait for keys of several shards.

@@ -121,15 +121,6 @@ bool ShardGate::hold_behind_reads(Session& session) {
   return true;
 }
 
-bool ShardGate::hold_for_earlier_attempts(Session& session) {
-  const std::uint64_t index = std::min(session.proxy.link->inherited_index, group_.raft()->last_index().value);
-  if (state_.applied_term() == group_.raft()->term() && state_.applied().value >= index) return false;
-  session.shard_wait.next = {session.command_number, now_.monotonic_us, state_.applied().value};
-  session.hold(Hold::kShards);
-  held_.push_back(session.id());
-  return true;
-}
-
 ShardGate::Passage ShardGate::admit_sharded_read(Session& session, const Pending& read, Arguments arguments) {
   // A script that was dispatched before an earlier request turned out to be misrouted must not overtake that request.
   if (read.tries && session.proxy.misrouted) {

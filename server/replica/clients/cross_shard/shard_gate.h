@@ -35,9 +35,6 @@ class ShardGate {
   // Holds the session and returns true if a lock has been proposed since its oldest pending read was dispatched. That
   // read may have to wait, which it cannot do once a later write of its connection is being applied.
   [[nodiscard]] bool hold_behind_reads(Session& session);
-  // Holds a proxied session and returns true until this leader has applied the entries of earlier terms, and those of
-  // the client's earlier connections.
-  [[nodiscard]] bool hold_for_earlier_attempts(Session& session);
   // Decides about the session's oldest pending request, a read. Except for kPass and kWait, the reply has been written.
   [[nodiscard]] Passage admit_read(Session& session, const Pending& read, Arguments arguments) {
     const bool is_sharded = state_.store() != nullptr && state_.store()->shards().active();

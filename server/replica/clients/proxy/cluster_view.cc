@@ -54,12 +54,9 @@ std::optional<protocol::Routes> ClusterView::describe_shards(const Session& sess
   const store::Store* const store = group_.state().store();
   if (store == nullptr || !store->shards().several) return {};
   const store::ShardState& state = store->shards();
-  const bool lacks_sessions = !group_.state().has(Feature::kProxySessions) || proofs_.expects_old_proxies();
-  const bool gives_ids = lacks_sessions && !session.proxy.watches && *settings_.find("proxy-retry-writes") == "yes";
   protocol::Routes routes{.self = state.self,
                           .home = shard_network_.home(),
                           .orders_across_shards = *settings_.find("proxy-pipeline-order") == "all",
-                          .writes_get_ids = gives_ids,
                           .idle_timeout_s = settings_.values().timeout_s};
   for (const ShardId shard : shard_network_.shards()) {
     const ShardNetwork::Endpoint leader = shard_network_.leader_of(shard).value_or(ShardNetwork::Endpoint{});
@@ -117,7 +114,7 @@ bool ClusterView::confirms_marks() const {
 
 bool ClusterView::relays() const {
   return group_.raft() != nullptr && !group_.removed() && !group_.drained() &&
-         *settings_.find("leader-health-checks") == "yes" && !proofs_.any_shard_lacks(Feature::kRelayedLinks);
+         *settings_.find("leader-health-checks") == "yes";
 }
 
 bool ClusterView::relays_to(const Session& session, std::string_view address) const {

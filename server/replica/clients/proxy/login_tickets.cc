@@ -112,7 +112,7 @@ void LoginTickets::renew(Session& session) {
 void LoginTickets::renew_all(bool has_new_kill) {
   Basis present{group_.ticket_key().get(), Secrets::of(settings_, "cluster-secret"),
                 Secrets::of(settings_, "proxy-secret"), proofs_.any_shard_lacks(Feature::kRevocations)};
-  if (present.has_old_form || group_.state().applied_level() == first_level_with(Feature::kTicketKey)) {
+  if (present.has_old_form || group_.state().applied_level() == commands::kFloorLevel) {
     old_form_until_us_ = now_.monotonic_us + kOldTicketsKept_us;
   } else if (present.of_nodes != basis_.of_nodes || present.of_proxies != basis_.of_proxies) {
     old_form_until_us_ = 0;  // those tickets do not name their secret

@@ -1,7 +1,5 @@
 #include "server/replica/clients/proxy/proxied_clients.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -27,7 +25,7 @@ constexpr std::uint64_t kReturnMin_us = 300'000;
 constexpr std::uint64_t kReturnMax_us = 1'000'000;
 constexpr std::uint64_t kMovesMax_us = 2'000'000;
 constexpr std::uint64_t kUnranked = ~std::uint64_t{0};
-// The bits of a rank above these hold the number of pops that were interrupted together. Earlier releases leave them 0.
+// The bits of a rank above these hold the number of pops that were interrupted together.
 constexpr int kRankBits = 44;
 constexpr std::uint64_t kPopCountMax = 1 << 18;
 
@@ -68,13 +66,9 @@ ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwor
 void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& reply) {
   if (is_watcher(session)) return serve_watcher(session, arguments, reply);
   if (!session.proxy.active || protocol::parse<protocol::Forged>(arguments)) return reply.error(kOnlyForProxies);
-  const auto address = protocol::parse<protocol::SetAddress>(arguments);
-  if (address || (protocol::parse<protocol::ShareConnection>(arguments) && !session.on_standalone_link())) {
-    return introduce(session, address, reply);
-  }
+  if (const auto address = protocol::parse<protocol::SetAddress>(arguments)) return introduce(session, *address, reply);
   if (session.proxy.link == nullptr) {
     const protocol::Handshake handshake = protocol::Handshake::parse(arguments).value_or(protocol::Handshake{});
-    if (handshake.as<protocol::AttachBasic>() != nullptr) return accept_basic_handshake(session, reply);
     const auto* const client = handshake.as<protocol::AttachClient>();
     if (client != nullptr && group_.leading()) return attach(session, *client, reply);
   } else if (protocol::parse<protocol::Resume>(arguments)) {
@@ -82,10 +76,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     return reply.ok();
   } else if (const auto login = protocol::parse<protocol::RestoreLogin>(arguments)) {
     return tickets_.restore(session, *login, reply);
-  } else if (const auto resends = protocol::parse<protocol::AnnounceResends>(arguments)) {
-    std::vector<store::IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
-    ids.clear();
-    for (const auto& [made_ms, hash] : resends->ids) ids.push_back({made_ms, hash});
+  } else if (protocol::parse<protocol::AnnounceResends>(arguments)) {  // a proxy of release 0.6.0 expects a reply
     return reply.ok();
   } else if (const auto position = protocol::parse<protocol::SetPosition>(arguments)) {
     subscribers_.set_position(session, *position);
@@ -131,41 +122,26 @@ void ProxiedClients::attach(Session& session, const protocol::AttachClient& requ
   sessions_.link(session, link);
   const store::Store* const store = group_.state().store();
   const std::int64_t wall_ms = store == nullptr ? 0 : store->to_wall_ms(group_.clock_ms());
-  protocol::Attached attached{
-      .term = group_.raft()->term().value,
-      .client_id = link.client_id,
-      .authenticated = session.authenticated,
-      .wall_ms = static_cast<std::uint64_t>(wall_ms),
-      .version = session.address().on_link ? protocol::Attached::kWithPositions : protocol::Attached::kWithWatches};
-  if (const auto signature = std::move(session.proxy.proof)) attached.credential = *signature;
+  protocol::Attached attached{.term = group_.raft()->term().value,
+                              .client_id = link.client_id,
+                              .authenticated = session.authenticated,
+                              .wall_ms = static_cast<std::uint64_t>(wall_ms),
+                              .version = protocol::Attached::kWithPositions};
   if (session.on_standalone_link()) attached.credential = std::to_string(proofs_.ticket_for(session, subject()));
   reply.simple(protocol::to_line(attached));
   if (link.client_id != request.client_id) tickets_.issue(session);
   if (transferring_) note(session, protocol::note::Transfer{});
 }
 
-// Handles a handshake without numbers, which asks for no notes.
-void ProxiedClients::accept_basic_handshake(Session& session, resp::Writer& reply) const {
-  const std::uint64_t term = group_.raft() == nullptr ? 0 : group_.raft()->term().value;
-  const std::unique_ptr<std::string> signature = std::move(session.proxy.proof);
-  signature ? reply.simple(fmt::format("{} {}", term, *signature)) : reply.integer(static_cast<std::int64_t>(term));
-}
-
-// Handles CLIENT PROXIED ADDRESS peer local, and CLIENT PROXIED SHARED. Only the request right after a proven handshake
-// counts, because a proxy forwards its client's requests after that one.
-void ProxiedClients::introduce(Session& session, const std::optional<protocol::SetAddress>& address,
-                               resp::Writer& reply) {
-  if (session.proxy.proven_request == 0 || session.command_number != session.proxy.proven_request + 1) {
-    return reply.error(kOnlyForProxies);
-  }
-  if (!address) {
-    session.proxy.readers = std::make_unique<SharedReaders>();
-  } else if (session.on_standalone_link()) {  // the host stays that of the proxy, which may not name another
+// Only the request right after the handshake counts, because a proxy forwards its client's requests after that one.
+void ProxiedClients::introduce(Session& session, const protocol::SetAddress& address, resp::Writer& reply) {
+  if (session.command_number != session.proxy.handshake_request + 1) return reply.error(kOnlyForProxies);
+  if (session.on_standalone_link()) {  // the host stays that of the proxy, which may not name another
     const ClientAddress link = session.address();
-    const std::uint64_t port = resp::parse_uint64(address->peer.substr(address->peer.rfind(':') + 1)).value_or(0);
+    const std::uint64_t port = resp::parse_uint64(address.peer.substr(address.peer.rfind(':') + 1)).value_or(0);
     session.set_client_address(link.peer.substr(0, link.peer.rfind(':') + 1) + std::to_string(port), link.local);
   } else {
-    session.set_client_address(address->peer, address->local);
+    session.set_client_address(address.peer, address.local);
   }
   reply.ok();
 }
@@ -187,19 +163,6 @@ bool ProxiedClients::confirm_mark(const Session& session, Arguments arguments) {
   const auto request = protocol::parse<protocol::ConfirmMark>(arguments);
   if (!request || !is_watcher(session)) return false;
   if (group_.raft() != nullptr && !group_.removed()) group_.feed(raft::ConfirmMark{request->mark});
-  return true;
-}
-
-bool ProxiedClients::note_readers(Session& session, Arguments arguments) {
-  const auto readers = protocol::parse<protocol::NameReaders>(arguments);
-  if (session.proxy.readers == nullptr || !readers) return false;
-  std::deque<SharedReaders::Run>& runs = session.proxy.readers->runs;
-  const std::uint64_t oldest = session.pending.empty() ? session.command_number : session.pending.front().number;
-  const auto is_answered = [oldest](const SharedReaders::Run& run) {
-    return run.first_request + run.client_ids.size() / SharedReaders::kIdSize <= oldest;
-  };
-  while (!runs.empty() && is_answered(runs.front())) runs.pop_front();
-  runs.push_back({session.command_number + 1, std::string(readers->client_ids)});
   return true;
 }
 

@@ -40,11 +40,9 @@ class ProxiedClients {
   [[nodiscard]] ProxiedPublishers& publishers() { return publishers_; }
   [[nodiscard]] ProxiedSubscribers& subscribers() { return subscribers_; }
   [[nodiscard]] const ProxyReports& reports() const { return reports_; }
+  [[nodiscard]] ProxyReports& reports() { return reports_; }
   // Runs the forms of CLIENT PROXIED that have to do with shards or a change of leader.
   void serve(Session& session, Arguments arguments, resp::Writer& reply);
-  // Handles CLIENT PROXIED FOR, which has no reply and does not wait for earlier requests. Returns false for any other
-  // form, and on a connection that does not multiplex reads.
-  [[nodiscard]] static bool note_readers(Session& session, Arguments arguments);
   // Handles CLIENT PROXIED CONFIRM, which has no reply. Returns false for any other form, and unless a proxy asks for
   // the view on this connection.
   [[nodiscard]] bool confirm_mark(const Session& session, Arguments arguments);
@@ -63,7 +61,7 @@ class ProxiedClients {
   // together with the `count` of the proxied clients that were blocked.
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
-  void key_watched(Session& session);  // for a proxy of release 0.4.0, and for a next leader of that release
+  void key_watched(Session& session);  // for CheckWatched, if the proxy cannot keep the descriptions
   void describe_watches(Session& session, std::string_view description);
   void watches_verified(Session& session);
   void tracking_redirected(Session& receiver);
@@ -83,8 +81,7 @@ class ProxiedClients {
 
  private:
   void attach(Session& session, const protocol::AttachClient& request, resp::Writer& reply);
-  void accept_basic_handshake(Session& session, resp::Writer& reply) const;
-  static void introduce(Session& session, const std::optional<protocol::SetAddress>& address, resp::Writer& reply);
+  static void introduce(Session& session, const protocol::SetAddress& address, resp::Writer& reply);
   void serve_watcher(const Session& session, Arguments arguments, resp::Writer& reply);
   [[nodiscard]] std::uint64_t new_client_id();
   [[nodiscard]] bool missed_messages(const Session& session, const protocol::CheckMissed& request);

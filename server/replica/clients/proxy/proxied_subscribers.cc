@@ -47,7 +47,7 @@ ProxiedSubscribers::ProxiedSubscribers(const ClientServices& services, PubSub& p
 void ProxiedSubscribers::follow(Session& session) {
   if (session.proxy.link->cursor) return;
   session.proxy.link->cursor.emplace();
-  if (session.subscribed()) report_position(session);  // it comes from a leader of an earlier release
+  if (session.subscribed()) report_position(session);
 }
 
 // The position precedes the confirmation, so that the next leader replays nothing from before the subscription.

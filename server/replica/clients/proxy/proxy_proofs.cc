@@ -15,6 +15,7 @@
 namespace redraft::replica {
 namespace {
 
+constexpr std::string_view kOldProxyError = "CLUSTERDOWN This proxy is too old for the node. Upgrade the proxy";
 // A proxy tries again after -CLUSTERDOWN, and reports a mismatch after -WRONGNODE.
 constexpr std::string_view kNotAProxyError =
     "CLUSTERDOWN Only the proxy port of a node of this cluster may open a proxied connection";
@@ -70,34 +71,16 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     accept_relayed(session, *relayed, handshake->local);
     return true;
   }
-  const bool is_own_proxy = session.address().peer == kProxySocketAddress;
-  const bool is_proven = has_proof || is_own_proxy || session.address().on_link;
   const auto* const relay = handshake->as<protocol::OpenRelay>();
   const bool asks_for_link = handshake->as<protocol::OpenLink>() != nullptr || relay != nullptr;
   const bool asks_to_watch = handshake->as<protocol::WatchCluster>() != nullptr;
-  // A standalone proxy's clients must be on its link, because that limits what it may do.
-  const bool is_allowed =
-      is_from_standalone_proxy(identities) ? asks_for_link || asks_to_watch : !asks_to_watch && relay == nullptr;
-  std::string_view error;
-  if (!is_allowed || (session.proxy.is_relayed && !is_from_standalone_proxy(identities)) ||
-      (asks_for_link && (!is_proven || session.address().on_link || !session.pending.empty()))) {
-    error = kNotAProxyError;
-  } else if (has_proof) {
-    error = check_proof(session, *handshake->proof);
-    if (error.empty() && asks_to_watch && any_shard_lacks(Feature::kStandaloneProxy))
-      error = text_of(protocol::Refusal::kWrongLevel);
-  } else if (!session.address().link_identities.empty()) {
-    // Either shard may have left the cluster since the link was proven.
-    if (!check_identities(session.address().link_identities).empty()) error = kNotAProxyError;
-  } else if (!is_proven && !expects_old_proxies()) {
-    error = kNotAProxyError;
-  }
+  std::string_view error = check_purpose(session, *handshake);
+  if (error.empty() && has_proof) error = check_proof(session, *handshake->proof);
   if (error.empty() && relay != nullptr && !view_.relays_to(session, relay->leader)) {
     error = "CLUSTERDOWN This node does not relay to that address";
   }
   if (!has_proof || !error.empty()) session.proxy.proof.reset();
   if (asks_to_watch && error == text_of(protocol::Refusal::kWrongSecret)) reports_.refused(session, "secret");
-  if (asks_to_watch && error == text_of(protocol::Refusal::kWrongLevel)) reports_.refused(session, "level");
   if (!error.empty()) {
     output_.answer(session, [error](resp::Writer& reply) { reply.error(error); });
     return true;
@@ -121,8 +104,29 @@ bool ProxyProofs::screen(Session& session, Arguments arguments) {
     return true;
   }
   session.proxy.active = true;
-  if (is_proven) session.proxy.proven_request = session.command_number;
+  session.proxy.handshake_request = session.command_number;
   return false;
+}
+
+// Returns the error if the handshake may not be sent on this connection, whatever its proof is.
+std::string_view ProxyProofs::check_purpose(const Session& session, const protocol::Handshake& handshake) const {
+  const bool is_attach = handshake.as<protocol::AttachClient>() != nullptr;
+  if (session.address().on_link) {
+    // Either shard may have left the cluster since the link was proven.
+    const std::string& identities = session.address().link_identities;
+    const bool is_member = identities.empty() || check_identities(identities).empty();
+    return is_attach && !handshake.proof && is_member ? "" : kNotAProxyError;
+  }
+  // A proxy's clients must be on its link, because that limits what a standalone proxy may do.
+  if (is_attach && handshake.proof) return kOldProxyError;
+  const bool is_link = handshake.as<protocol::OpenLink>() != nullptr;
+  const bool is_relay = handshake.as<protocol::OpenRelay>() != nullptr;
+  const bool is_watch = handshake.as<protocol::WatchCluster>() != nullptr;
+  const bool is_proven = handshake.proof || session.address().peer == kProxySocketAddress;
+  const bool is_standalone = handshake.proof && is_from_standalone_proxy(identities_in(*handshake.proof));
+  const bool is_allowed =
+      is_standalone ? is_link || is_relay || is_watch : is_link && is_proven && !session.proxy.is_relayed;
+  return is_allowed && (is_watch || session.pending.empty()) ? "" : kNotAProxyError;
 }
 
 void ProxyProofs::confirm_opened(Session& session, std::string_view purpose) {
@@ -195,7 +199,7 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   if (is_from_standalone_proxy(identities)) {  // it expects no identity while it only asks for the leader
     if (to != from && protocol::Identity::group_in(to) != protocol::Identity::group_in(own))
       return text_of(protocol::Refusal::kWrongGroup);
-    return group_.supports(Feature::kStandaloneProxy) ? std::string_view() : text_of(protocol::Refusal::kWrongLevel);
+    return {};
   }
   if (!planted::is(planted::Bug::kLinkWithoutIdentity)) {
     if (protocol::Identity::group_in(to) != protocol::Identity::group_in(own))
@@ -208,12 +212,11 @@ std::string_view ProxyProofs::check_identities(std::string_view identities) cons
   return {};
 }
 
-// Below feature level 6 there is no ticket key, and the cluster-secret takes its place.
+// The cluster-secret takes the place of the ticket key until a leader has logged one.
 std::uint64_t ProxyProofs::ticket_for(const Session& session, std::string_view subject) const {
   if (!session.on_standalone_link()) return 0;
   const std::string& key = group_.ticket_key().get();
-  const bool all_have_key = !key.empty() && !any_shard_lacks(Feature::kTicketKey);
-  return sign_ticket(all_have_key ? key : settings_.values().cluster_secret, subject);
+  return sign_ticket(key.empty() ? settings_.values().cluster_secret : key, subject);
 }
 
 bool ProxyProofs::is_valid_ticket(const Session& session, std::string_view subject, std::uint64_t ticket) const {
@@ -248,9 +251,7 @@ std::vector<protocol::Identity> ProxyProofs::list_identities() const {
     const std::optional<ShardNetwork::Endpoint> leader = shard_network_.leader_of(shard);
     // A detached or fenced group has no identities for the other shards.
     if (other.text.empty() || other.text == own.text || !leader) continue;
-    // The links between shards identify the nodes of older releases too.
-    const bool is_foreign = peers_.mismatches().contains(shard, leader->host, leader->port);
-    identities.push_back({other.text, is_foreign ? std::uint32_t{commands::kNewestLevel} : other.level});
+    identities.push_back({other.text, other.level});
   }
   return identities;
 }

@@ -41,9 +41,9 @@ class ProxyProofs {
   [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
   [[nodiscard]] bool any_shard_lacks(Feature feature) const;
-  [[nodiscard]] bool expects_old_proxies() const { return any_shard_lacks(Feature::kProxyProofs); }
 
  private:
+  [[nodiscard]] std::string_view check_purpose(const Session& session, const protocol::Handshake& handshake) const;
   [[nodiscard]] std::string_view check_proof(Session& session, const protocol::Proof& proof);
   [[nodiscard]] std::string_view check_identities(std::string_view identities) const;
   void confirm_opened(Session& session, std::string_view purpose);

@@ -39,7 +39,7 @@ void ProxyReports::update(const Session& session, std::optional<std::string_view
   if (found == proxies_.end()) return;
   Proxy& proxy = found->second;
   proxy.heard_us = now_.monotonic_us;
-  if (report || proxy.report.empty()) proxy.report = printable_prefix(report.value_or("version=0.5.0"), kReportMax);
+  if (report) proxy.report = printable_prefix(*report, kReportMax);
   const std::size_t at = proxy.report.rfind(protocol::AskView::kComplaint);
   const std::string figure =
       at == std::string::npos ? "" : proxy.report.substr(at + protocol::AskView::kComplaint.size());

@@ -19,7 +19,7 @@ class ProxyReports {
 
   // `id` is random, and the same at all nodes for the life of the proxy's process.
   void connected(const Session& session, std::string_view id, std::string_view secret_id);
-  // A proxy of release 0.5.0 sends no report.
+  // Only some of a proxy's questions have a report.
   void update(const Session& session, std::optional<std::string_view> report);
   void closed(const Session& session) { proxies_.erase(session.id()); }
   // `reason` must be a constant.

@@ -10,7 +10,6 @@
 #include "base/planted.h"
 #include "server/commands/read_meter.h"
 #include "server/commands/scripts.h"
-#include "server/commands/short_reads.h"
 #include "server/replica/clients/writes/request_encoding.h"
 #include "server/replica/state/session_marks.h"
 
@@ -50,12 +49,11 @@ ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& pro
       proposer_(proposer),
       watched_keys_(watched_keys) {}
 
-// OUTCOME reveals the replies of another connection, so it counts only right after a proven handshake.
+// OUTCOME reveals the replies of another connection, so it counts only right after the handshake.
 bool ProxySessions::is_form(const Session& session, Arguments arguments) {
   using namespace protocol;
-  if (session.proxy.proven_request == 0) return false;
   if (is_named<Seen, RestoreWatches, BeginSession, EndSession, Retry>(arguments)) return true;
-  return parse<AskOutcome>(arguments) && session.command_number == session.proxy.proven_request;
+  return parse<AskOutcome>(arguments) && session.command_number == session.proxy.handshake_request;
 }
 
 bool ProxySessions::serve(Session& session, Arguments arguments) {
@@ -78,10 +76,10 @@ bool ProxySessions::serve(Session& session, Arguments arguments) {
   } else if (parse<protocol::Retry>(arguments)) {
     retry(session);
   } else if (const auto request = parse<protocol::BeginSession>(arguments)) {
-    if (level_is_rising()) {
-      awaiting_level_.push_back(session.id());
-      session.hold(Hold::kOutcome);
-      return false;
+    if (!request->awaits_forwarding.has_value()) {  // the proxy would pass the positions of messages on to its client
+      if (session.on_standalone_link()) proxied_.reports().refused(session, "level");
+      closer_.kill(session);
+      return true;
     }
     const Key previous{request->previous_term, request->previous_connection};
     begin(session, *request, is_shown(previous, request->ticket) ? previous : Key{});
@@ -112,57 +110,30 @@ bool ProxySessions::end(Session& session) {
 
 // ---- A session's requests
 
-bool ProxySessions::is_available() const {
-  return group_.leading() && state_.has(Feature::kProxySessions);
-}
-
-// A new cluster may be bootstrapped before its members know each other's levels. Level 4 then begins with the next
-// entry, which must not be the first write of a proxied client.
-bool ProxySessions::level_is_rising() const {
-  return group_.leading() && !state_.has(Feature::kProxySessions) && !state_.replaying() && group_.takes_writes() &&
-         group_.supports(Feature::kProxySessions);
-}
-
-void ProxySessions::await_level() {
-  if (!level_is_rising()) {
-    for (const SessionId id : std::exchange(awaiting_level_, {})) {
-      if (Session* const session = sessions_.find(id)) ready_.resume(*session, Hold::kOutcome);
-    }
-  } else if (const std::uint64_t term = group_.raft()->term().value; std::exchange(raised_term_, term) != term) {
-    static_cast<void>(group_.want_entry(kNoSession));
-  }
-}
-
 void ProxySessions::begin(Session& session, const protocol::BeginSession& request, const Key& previous) {
-  if (request.awaits_forwarding.has_value()) proxied_.subscribers().follow(session);
+  proxied_.subscribers().follow(session);
   if (request.awaits_forwarding.value_or(false)) proxied_.publishers().await_earlier_messages(session);
   const bool logs_publish = proxied_.publishers().logs_publish(session);
-  const std::uint64_t wanted = request.wanted;
-  const Key key{wanted != 0 && is_available() ? group_.raft()->term().value : 0, connection_of(self_, session)};
-  session.proxy.link->wants_session = wanted != 0;
+  const bool is_wanted = request.wanted != 0;
+  const Key key{is_wanted && group_.leading() ? group_.raft()->term().value : 0, connection_of(self_, session)};
+  session.proxy.link->wants_session = is_wanted;
   const bool is_current = group_.leading() && previous == Key{group_.raft()->term().value, key.connection};
   if (previous.term != 0 && !is_current) endings_.push_back({previous, true});
   if (session.proxy.session != nullptr) confirm(session, {.confirmed = session.command_number});
   session.proxy.session.reset();
-  const bool may_defer = wanted == protocol::BeginSession::kWithDeferral;
   if (key.term != 0) {
-    session.proxy.session =
-        std::make_unique<ProxySession>(ProxySession{.term = key.term,
-                                                    .may_defer = may_defer,
-                                                    .logs_publish = logs_publish,
-                                                    .resends_long_reads = request.awaits_forwarding.has_value(),
-                                                    .confirmed = session.command_number,
-                                                    .recoverable = session.command_number});
+    session.proxy.session = std::make_unique<ProxySession>(ProxySession{.term = key.term,
+                                                                        .logs_publish = logs_publish,
+                                                                        .confirmed = session.command_number,
+                                                                        .recoverable = session.command_number});
   }
   protocol::SessionBegun begun{.term = key.term,
                                .connection = key.connection,
                                .last_request = session.command_number,
                                .renames_commands = !settings_.values().renamed_commands.empty(),
-                               .may_defer = may_defer};
-  if (request.awaits_forwarding.has_value()) {
-    begun.ticket = 0;
-    begun.logs_publish = logs_publish;
-  }
+                               .may_defer = is_wanted,
+                               .ticket = 0,
+                               .logs_publish = logs_publish};
   if (session.on_standalone_link())
     begun.ticket = proxied_.proofs().ticket_for(session, proxied_.proofs().subject_of(key));
   session.writer().simple(protocol::to_line(begun));
@@ -199,10 +170,6 @@ bool ProxySessions::may_log_read(const Session& session, const commands::Command
       group_.poison().reads().is_watchful()) {
     return false;
   }
-  if (!measures_reads(session)) {
-    return group_.supports(Feature::kSessionReplyBudget) && commands::is_simple(command) &&
-           session.tracking == nullptr && commands::is_short_read(*state_.store(), session.db, command, arguments);
-  }
   const bool is_exec = command.id == CommandId::kExec;
   if (is_exec ? session.transaction.needs_one_node : !commands::may_repeat_on_all_nodes(command)) return false;
   const bool may_write = is_exec ? session.transaction.calls_script : commands::may_only_read(command);
@@ -238,7 +205,7 @@ void ProxySessions::mark(Session& session, CommandHeader& header, bool may_defer
             .confirmed = own.confirmed,
             .resp3 = session.writer().resp3(),
             .reply_is_local = header.number == session.command_number && session.transaction.has_local_reply,
-            .may_defer = may_defer && own.may_defer && group_.supports(Feature::kSessionReplyBudget),
+            .may_defer = may_defer && own.may_defer,
             .is_measured = is_measured},
            header);
 }
@@ -365,8 +332,7 @@ void ProxySessions::closed(const Session& session) {
 }
 
 void ProxySessions::turn() {
-  if (!sessions_.linked().empty()) await_level();
-  if (!is_available()) {
+  if (!group_.leading()) {
     endings_.clear();  // the next term closes those sessions
   } else if (const std::uint64_t term = group_.raft()->term().value; std::exchange(offered_term_, term) != term) {
     for (const auto& [id, session] : sessions_.linked()) {

@@ -44,12 +44,8 @@ class ProxySessions {
     return own != nullptr && session.command_number < own->writes_until && may_log_read(session, command, arguments);
   }
 
-  // The next three functions require that the connection has a session.
+  // The next two functions require that the connection has a session.
   //
-  // Returns true if logged reads are measured. Otherwise only those are logged that are known to be short.
-  [[nodiscard]] bool measures_reads(const Session& session) const {
-    return session.proxy.session->resends_long_reads && group_.supports(Feature::kMeasuredReads);
-  }
   // Adds the session's mark to the header of a command that is about to be logged. `may_defer` is false if the proxy or
   // this node could not repeat the command.
   void mark(Session& session, CommandHeader& header, bool may_defer, bool is_measured = false);
@@ -73,9 +69,6 @@ class ProxySessions {
   };
 
   [[nodiscard]] static bool is_form(const Session& session, Arguments arguments);
-  [[nodiscard]] bool is_available() const;
-  [[nodiscard]] bool level_is_rising() const;
-  void await_level();
   void begin(Session& session, const protocol::BeginSession& request, const Key& previous);
   [[nodiscard]] static bool end(Session& session);
   void retry(Session& session);
@@ -104,8 +97,6 @@ class ProxySessions {
 
   std::vector<Ending> endings_;  // not logged yet
   std::map<SessionId, Question> questions_;
-  std::vector<SessionId> awaiting_level_;
-  std::uint64_t raised_term_ = 0;   // the last term in which an entry was logged to raise the level
   std::uint64_t offered_term_ = 0;  // the last term in which the proxies were told to renew their sessions
 };
 

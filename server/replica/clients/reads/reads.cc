@@ -41,13 +41,6 @@ bool precedes_confirmed_mark(const Session& session) {
   return session.proxy.marked_bytes != 0 && session.request_end() <= session.proxy.marked_bytes;
 }
 
-// Returns true if a script that has only read must be logged, because the proxy may resend it together with later
-// writes of its pipeline. A script that has failed may have been killed, and is never logged.
-bool needs_stored_id(const commands::Command& command, const Once& once, std::string_view reply) {
-  return commands::is_script_call(command) && protocol::has_proxy_id(once.id) &&
-         once.id.ends_with(protocol::kPipelinedIdEnd) && !reply.starts_with('-');
-}
-
 }  // namespace
 
 Reads::Reads(const ClientServices& services, RunningCommand& running, Users& users, Pushes& pushes, Monitors& monitors,
@@ -417,12 +410,10 @@ bool Reads::execute(Session& session, Pending& head, Arguments arguments, const 
     events_.remember_read(session, *head.command, arguments, head.caching);
   }
   const bool needs_clock = state_.store()->end_read() && by_leader_clock;
-  const bool stores_id =
-      head.tries && needs_stored_id(*head.command, once, session.output_from(begin)) && writes_.accepts_script(session);
-  const bool again = state_.scripts().wants_log() || stores_id || needs_clock || !still_leads(head);
+  const bool again = state_.scripts().wants_log() || needs_clock || !still_leads(head);
   output_.inner_runs().end_read(session, has_run && !again, now_.wall_ms);
   if (!has_run) return false;
-  if (state_.scripts().take_wants_log() || stores_id) {
+  if (state_.scripts().take_wants_log()) {
     session.writer().rollback(start);
     return writes_.promote_script(session, head, arguments, once);
   }

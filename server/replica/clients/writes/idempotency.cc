@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <optional>
-#include <vector>
 
-#include "base/check.h"
 #include "server/replica/state/once.h"
 #include "server/replica/state/shards/split_replies.h"
 
@@ -73,28 +71,6 @@ bool Idempotency::answer_as_retry(Session& session, const Pending& head, std::st
 
 bool Idempotency::in_flight(const IdempotencyTable::Id& id) const {
   return proposed_ids_.contains(group_.raft()->term().value, id) || state_.store()->idempotency_table().waiter_of(id);
-}
-
-bool Idempotency::is_resent(Session& session) {
-  if (session.proxy.link == nullptr || session.proxy.link->resent_ids.empty()) return false;
-  if (!protocol::has_proxy_id(session.idempotency_key.id())) return false;
-  std::vector<IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
-  // The first new id ends the resent part of the pipeline.
-  const std::optional<IdempotencyTable::Id> id = IdempotencyTable::read(session.idempotency_key.id());
-  if (!id || std::ranges::find(ids, *id) == ids.end()) ids.clear();
-  return !ids.empty();
-}
-
-bool Idempotency::is_overtaken(const Session& session) const {
-  if (has_run(session)) return false;
-  const std::vector<IdempotencyTable::Id>& ids = session.proxy.link->resent_ids;
-  const auto own = std::ranges::find(ids, *IdempotencyTable::read(session.idempotency_key.id()));
-  ensure(own != ids.end(), "only a resent request can be overtaken");
-  return std::any_of(own + 1, ids.end(), [this](const IdempotencyTable::Id& later) {
-    IdempotencyTable::Answer answer;
-    const IdempotencyTable::Use use = state_.look_up_id(later, answer);
-    return use == IdempotencyTable::Use::kAnswered || use == IdempotencyTable::Use::kForgotten || in_flight(later);
-  });
 }
 
 void Idempotency::proposed(std::string_view id_text) {

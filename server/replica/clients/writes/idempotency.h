@@ -30,13 +30,6 @@ class Idempotency {
   // Returns false otherwise. The request's read barrier must have passed.
   [[nodiscard]] bool answer_as_retry(Session& session, const Pending& head, std::string_view id_text);
 
-  // Returns true if the proxy has made the session's id, and has named it in CLIENT PROXIED RESENDS. Clears that list
-  // once the proxy has moved on to new ids.
-  [[nodiscard]] static bool is_resent(Session& session);
-  // Returns true if that id is unused, although a later request of its pipeline has run or may still run. Requires that
-  // the entries of earlier terms are applied.
-  [[nodiscard]] bool is_overtaken(const Session& session) const;
-
   // `proposed` records that a command with this CLIENT ONCE id is in flight, and `applied` removes that record.
   void proposed(std::string_view id_text);
   void applied(const store::IdempotencyTable::Id& id) { proposed_ids_.applied(id); }

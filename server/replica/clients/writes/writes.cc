@@ -189,11 +189,6 @@ bool Writes::log(Session& session, CommandId id, const Command& command, Argumen
   return true;
 }
 
-bool Writes::accepts_script(const Session& session) const {
-  return group_.leading() && group_.takes_writes() && !group_.lacks_memory() && !min_replicas_.refuses(session) &&
-         !state_.disputed();
-}
-
 std::string_view Writes::error_for_parts() const {
   if (state_.disputed()) return kDivergedError;
   if (!group_.takes_writes()) return refusals_.disk_error();

@@ -38,13 +38,11 @@ class Writes {
   }
   // Like `propose`, for a request for which `logs_read` is true.
   bool propose_read(Session& session, commands::CommandId id, const commands::Command& command, Arguments arguments) {
-    return log(session, id, command, arguments, {}, proxy_sessions_.measures_reads(session));
+    return log(session, id, command, arguments, {}, /*is_measured=*/true);
   }
   // Turns the read at the front of the session into a write, because its script wants to write. Returns true if the
   // request was answered with an error instead.
   bool promote_script(Session& session, Pending& head, Arguments arguments, const Once& once);
-  // Returns true if nothing about this node's state would refuse a script that is logged now.
-  [[nodiscard]] bool accepts_script(const Session& session) const;
   // Returns the error if this leader refuses its part of a cross-shard write now, and otherwise an empty string.
   [[nodiscard]] std::string_view error_for_parts() const;
   [[nodiscard]] MemoryAdmission& memory() { return memory_; }
