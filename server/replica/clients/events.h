@@ -16,8 +16,8 @@
 #include "server/replica/session.h"
 #include "server/replica/settings/settings.h"
 #include "server/replica/statistics.h"
-#include "server/replica/subscribers/legacy/missed_messages.h"
 #include "server/replica/subscribers/message_backlog.h"
+#include "server/replica/subscribers/missed_messages.h"
 #include "server/replica/subscribers/pubsub.h"
 #include "server/replica/subscribers/tracking.h"
 

@@ -1,4 +1,4 @@
-#include "server/replica/subscribers/legacy/missed_messages.h"
+#include "server/replica/subscribers/missed_messages.h"
 
 #include <algorithm>
 

@@ -13,8 +13,8 @@
 namespace redraft::replica {
 
 // Guesses by time whether a proxied subscriber has missed a message while it was moved from the previous leader. That
-// is needed for messages without a position: with `proxy-publish relay`, below feature level 6, and for the proxies of
-// earlier releases. A table of fixed size has the time of the newest message on each channel.
+// is needed for messages without a position: with `proxy-publish relay`, and while a disk is full. A table of fixed
+// size has the time of the newest message on each channel.
 class MissedMessages {
  public:
   void published(std::string_view channel, std::uint64_t now_us);
