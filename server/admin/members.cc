@@ -244,15 +244,8 @@ Status set_until_restart(const Node& node, std::string_view name, std::string_vi
   return done;
 }
 
-bool knows_draining(const Node& node) {
-  return node.answered() ? node.info.find("raft_drained") != nullptr
-                         : has(Feature::kDrain, static_cast<std::uint64_t>(node.level()));
-}
-
 // Sets or removes the mark that keeps later commands from counting on the node.
 Status mark_drained(Cluster& cluster, const Node& node, bool drained) {
-  if (!knows_draining(node))
-    return set_on(node, tools::kDrainMarkDirective, drained ? tools::drain_mark(node.info) : "{title}");
   Request request{"CLUSTER", "DRAIN", node.member.id};
   if (!drained) request.emplace_back("ABORT");
   // A node that this program cannot reach is told by the leader.
@@ -264,13 +257,13 @@ Status mark_drained(Cluster& cluster, const Node& node, bool drained) {
   return cluster.wait_until(node.name() + " is drained", [&](const http::Info&) {
     const Result<http::Info> reports = cluster.info("nodes");
     const http::Info::Field* const report = reports ? reports->find("node" + node.member.id) : nullptr;
-    return reports && (report == nullptr || report->part("drained") != "0");  // an older leader does not tell
+    return reports && (report == nullptr || report->part("drained") != "0");
   });
 }
 
-// Keeps the priorities and the spreading of leaders from bringing the leadership back, also on older releases.
+// Keeps the priorities and the spreading of leaders from bringing the leadership back.
 Status withdraw(const Cluster& cluster, const Node& node, Console& console) {
-  if (!node.member.up || (!node.answered() && knows_draining(node))) return Done{};
+  if (!node.member.up || !node.answered()) return Done{};
   const Status done = priority_of(node) > 0 ? set_until_restart(node, "leader-priority", "0", console) : Done{};
   const bool may_volunteer = !node.is_behind_proxy && http::shards_of(cluster.view()).size() > 1;
   return done && may_volunteer ? set_until_restart(node, "leader-spread", "no", console) : done;
@@ -400,18 +393,12 @@ Status drain_node(const Arguments& arguments, Console& console) {
   found = done ? cluster->find(id) : done.error();
   if (!found) return found.error();
   node = **found;
-  const bool can_mark = node.answered() || (node.member.up && knows_draining(node));
-  const bool marks = can_mark && !node.is_drained();
+  const bool marks = (node.answered() || node.member.up) && !node.is_drained();
   if (marks) done = mark_drained(*cluster, node, true);
   if (const Status confirmed = done ? confirm_drain(*cluster, id, console) : done; !confirmed) {
     const Status unmarked = marks ? mark_drained(*cluster, node, false) : Done{};
     return refusal(fmt::format("Do not stop node {}. {}{}", id, confirmed.error().message,
                                unmarked ? "" : " " + unmarked.error().message));
-  }
-  if (node.member.up && !knows_draining(node)) {
-    console.note(
-        fmt::format("Warning: node {} runs a release without draining. It stays ready and may win an election{}", id,
-                    can_mark ? "" : ", and later commands still count on it"));
   }
   console.print(
       fmt::format("Node {}{} can be stopped: it does not lead, and the other voters are a quorum. "

@@ -61,9 +61,6 @@ Status check_node_settings(const Shard& shard, const Node& node, ShardingCheck& 
 
 void check_shard_state(const Cluster& cluster, ShardingCheck& check) {
   const http::Info& view = cluster.view();
-  if (view.number("raft_cluster_level") < first_level_with(Feature::kShards)) {
-    check.add({"The cluster is below feature level 3.", "Finish the upgrade. See redraft-admin upgrade status."});
-  }
   if (view.text("role") == "master" && !view.text("master_host").empty()) {
     check.add({"The cluster replicates a Redis with REPLICAOF.", "Finish that migration first."});
   }

@@ -96,16 +96,6 @@ Status check_copy_fits(const RemainingShards& cluster, const Cluster& contact, c
                     "the source as a cluster of its own, and copy them from there",
                     cluster.lost));
   }
-  const auto is_old = [](const Shard& shard) {
-    return shard.has_leader() &&
-           shard.cluster->view().number("raft_cluster_level") < first_level_with(Feature::kReconciledCopies);
-  };
-  const bool has_changed = cluster.listed() == nullptr || !fates.empty.empty() || !fates.dropped.empty();
-  if (has_changed && std::ranges::any_of(cluster.shards, is_old)) {
-    return refusal(
-        "Slots have moved since, or the shard was removed. That needs feature level 4: upgrade the other "
-        "shards and the waiting nodes, and lift their feature-level-max");
-  }
   return Done{};
 }
 

@@ -119,7 +119,7 @@ void add_node_problems(const Cluster& cluster, const Node& node, std::vector<htt
     problems.push_back({Severity::kWarning, fmt::format("{} is {} log entries behind.", subject, cluster.lag_of(node)),
                         "If the lag does not shrink, check that node's disk and network."});
   }
-  if (node.is_drained() && !node.member.drained) {  // the leader runs an older release, or the node does
+  if (node.is_drained() && !node.member.drained) {  // the leader has not heard of it yet
     problems.push_back({node.member.votes ? Severity::kWarning : Severity::kNote,
                         fmt::format("{} ({}) is drained.", subject, node.member.address),
                         "Restart the node when its maintenance is done, before you stop another one."});

@@ -128,7 +128,7 @@ Status show_upgrade(const Arguments& arguments, Console& console) {
   });
   json.name("old_proxies").number(static_cast<std::uint64_t>(old_proxies));
   if (old_proxies > 0) {
-    console.print(fmt::format("{} an older release. Proxies can be upgraded at any time.",
+    console.print(fmt::format("{} an older release. Upgrade each proxy before the next release.",
                               http::count_text(static_cast<double>(old_proxies), "proxy runs", "proxies run")));
   }
   for (const http::Problem& problem : http::diagnose_proxies(proxies)) {

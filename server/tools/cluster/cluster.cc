@@ -22,13 +22,6 @@ Result<http::Info> ask_info(const client::Endpoint& endpoint) {
   return info;
 }
 
-bool finds_drain_mark(const Node& node) {
-  if (node.info.find("raft_drained") != nullptr) return false;
-  Result<client::Client> client = client::Client::open(node.endpoint);
-  const Result<std::string> value = client ? client->setting(kDrainMarkDirective) : client.error();
-  return value && *value == drain_mark(node.info);  // a user without CONFIG can still run `status`
-}
-
 Node ask_member(const http::Member& member, client::Endpoint endpoint) {
   Node node{.member = member, .endpoint = std::move(endpoint), .info = {}, .error = {}};
   const Result<client::ServerAddress> address = client::ServerAddress::parse(member.address);
@@ -42,7 +35,6 @@ Node ask_member(const http::Member& member, client::Endpoint endpoint) {
     node.error = fmt::format("node {} answers at {}", info->text("raft_node_id"), member.address);
   } else {
     node.info = std::move(*info);
-    node.has_drain_mark = finds_drain_mark(node);
   }
   return node;
 }
@@ -58,12 +50,11 @@ bool Node::is_healthy() const {
 }
 
 bool Node::is_drained() const {
-  return answered() ? info.number("raft_drained") != 0 || has_drain_mark : member.drained;
+  return answered() ? info.number("raft_drained") != 0 : member.drained;
 }
 
 std::string Node::version() const {
-  if (!answered()) return member.version;
-  return info.text("raft_level") == "2" ? "0.2.0" : std::string(info.text("redraft_version"));
+  return answered() ? std::string(info.text("redraft_version")) : member.version;
 }
 
 std::string Node::commit() const {
@@ -126,7 +117,6 @@ void Cluster::ask_members() {
     // The advertised address may be unreachable from here, for example behind a forwarded port.
     if (!member.self || node.answered()) continue;
     node = {.member = member, .endpoint = endpoint_, .info = view_, .error = {}};
-    node.has_drain_mark = finds_drain_mark(node);
   }
 }
 

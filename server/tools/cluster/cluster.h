@@ -19,27 +19,19 @@ struct Node {
   std::string error;             // why it did not answer
   bool is_loading = false;       // it did not answer because it loads its data
   bool is_behind_proxy = false;  // its address leads to the leader, because of `redirect-mode proxy`
-  bool has_drain_mark = false;   // see kDrainMarkDirective
 
   [[nodiscard]] bool answered() const { return !info.empty(); }
   // Returns whether the node takes part in the cluster and is not drained, as far as the leader and this program can
   // tell.
   [[nodiscard]] bool is_healthy() const;
   [[nodiscard]] bool is_drained() const;
-  // Returns the release, which 0.2.0 itself misreports. Empty if unknown.
+  // Returns the release, or an empty string if it is unknown.
   [[nodiscard]] std::string version() const;
   [[nodiscard]] std::string commit() const;
   // Returns the highest feature level that the node supports, or 0 if that is unknown.
   [[nodiscard]] int level() const;
   [[nodiscard]] std::string name() const { return "node " + member.id; }
 };
-
-// Releases before 0.4.0 have no CLUSTER DRAIN. This program marks such a node in a directive that has no effect. The
-// mark has the node's run id, so it ends with the process even after CONFIG REWRITE.
-inline constexpr std::string_view kDrainMarkDirective = "proc-title-template";
-[[nodiscard]] inline std::string drain_mark(const http::Info& info) {
-  return "drained-" + std::string(info.text("run_id"));
-}
 
 // A running cluster, or one shard of it, found through any of its nodes.
 class Cluster {

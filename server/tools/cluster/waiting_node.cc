@@ -14,16 +14,10 @@
 namespace redraft::tools {
 namespace {
 
-// Runs CLUSTER BOOTSTRAP STATUS. A node of an earlier release lacks the command, and never waits.
 Result<resp::Reply> ask_bootstrap_status(client::Client& client) {
   Result<resp::Reply> reply = client.call({"CLUSTER", "BOOTSTRAP", "STATUS"});
   if (!client::failed_with(reply, ErrorCode::kUnknownCommand)) return reply;
-  reply = client.call({"INFO", "raft"});
-  if (!reply) return reply;
-  const std::string role(http::Info(reply->text).text("raft_role"));
-  if (role.empty()) return refusal("the server is not a redraft node");
-  reply->text = fmt::format("state:{}\r\nobstacle:it runs an earlier release\r\n", role == "joining" ? role : "member");
-  return reply;
+  return refusal("the server is not a redraft node, or its release is too old");
 }
 
 }  // namespace
