@@ -7,21 +7,18 @@ namespace redraft {
 // The effect of an entry must not depend on the release that applies it. Each change to a stored result or a protocol
 // is therefore a feature, whose value here is the level that brings it. The leader writes into each entry the highest
 // level that all members support (docs/internals/entry-payload.md). A new command has its level in its record instead.
+// A feature at or below kFloorLevel is listed only if it decides what a stored entry does.
 // The features of one level compare equal, so use them only with the functions below.
 enum class Feature : std::uint8_t {
-  kAddressGossip = 2,          // Members tell each other where they reach other members.
   kBlockedClientAcl = 2,       // A blocked client's permissions are checked when it is served.
   kClientOnce = 2,             // CLIENT ONCE is new. Entries maintain its table, and digests omit its replies.
-  kConfigInTransactions = 2,   // Users and settings can change in transactions.
   kEarlyRandomCountCheck = 2,  // Random choices with too large a count fail before drawing any number.
   kFewerScriptSteps = 2,       // The default of script-steps-max is lower.
   kHscanNoValues = 2,          // HSCAN has NOVALUES.
   kInlineShebang = 2,          // The first line of a script or library is split like an inline request.
-  kLongPeerStatus = 2,         // A peer accepts a longer status, and ignores the fields that it does not know.
   kLremSmallestCount = 2,      // LREM accepts the smallest integer.
   kOneBitSignedField = 2,      // BITFIELD's i1 holds 0 and -1.
   kRedis74Payloads = 2,        // RESTORE accepts the payloads of Redis 7.4 and Valkey.
-  kReplicaof = 2,              // REPLICAOF can replicate a Redis.
   kRestoreStreamCounts = 2,    // RESTORE trusts a stream's entries, and computes entries-read for old payloads.
   kScriptAclErr = 2,           // A permission error in a script is ERR instead of NOPERM.
   kScriptsSortSets = 2,        // In scripts, SORT orders sets deterministically.
@@ -29,7 +26,6 @@ enum class Feature : std::uint8_t {
   kShortestScriptNumbers = 2,  // A script's numbers become arguments with the fewest digits.
   kSortPatternAcl = 2,         // SORT's BY and GET need permission to read every key.
   kStreamOptions = 2,          // XADD and XTRIM get KEEPREF, DELREF and ACKED. IDMP and XREADGROUP CLAIM are new.
-  kWallClockCorrection = 2,    // The leader corrects the offset between the logical clock and the wall clock.
 
   // "Redis8" means that replies, error texts and options follow Redis 8.8 and Valkey 9.1 instead of Redis 7.2.
   kAclDatabases = 3,           // ACL rules can name databases, so a queued SELECT is checked.
@@ -39,14 +35,12 @@ enum class Feature : std::uint8_t {
                                // deterministic, and OBJECT IDLETIME and OBJECT FREQ fail.
   kFewerDatabases = 3,         // A cluster's first entry also lowers a node's number of databases to the cluster's.
   kImportMode = 3,             // import-mode can be set, and pauses expiry.
-  kLrmEviction = 3,            // The LRM eviction policies can be set.
   kMemoryBudget = 3,           // With maxmemory, scripts and open-ended writes are charged a memory budget.
   kModules = 3,                // JSON documents, Bloom filters and search indexes are new.
   kMovedFunctions = 3,         // FUNCTION RESTORE keeps a function that moves between two libraries.
   kOneRandomDraw = 3,          // Random choices with repetition take one number from the entry's seed.
   kPastExpiryDeletes = 3,      // SET and INCREX with an expiry time in the past only delete the key.
   kPfmergeKeyAcl = 3,          // The key of a PFMERGE without sources needs permission.
-  kPoisonRecovery = 3,         // The cluster can skip a command that crashes nodes. Halted nodes fetch snapshots.
   kPortableScriptNumbers = 3,  // The numbers of scripts are portable (scripting::PortableNumbers).
   kRedis8Bitmaps = 3,          // Covers BITOP, BITCOUNT without an end, and checking a range before the key.
   kRedis8Claim = 3,            // Covers the order, counts and replies of claims. Idle entries unblock a CLAIM.
@@ -66,7 +60,6 @@ enum class Feature : std::uint8_t {
   kReleasedEntries = 3,        // A stream stores the entries that XNACK has released, and XINFO counts them.
   kSeparateIdLimits = 3,       // CLIENT ONCE ids from a fast clock do not push out current ids.
   kShards = 3,                 // Groups can be shards of one cluster (docs/internals/shards.md).
-  kSnapshotWindow = 3,         // A node keeps a piece of a snapshot that arrives while it stores another.
   kSourceExemptions = 3,       // The source of REPLICAOF is exempt from some checks (Context::from_source).
   kSourceFailureCount = 3,     // That source's commands that fail are counted (replicated.h).
   kStreamProducers = 3,        // A stream stores its producers' messages, and XINFO reports them.
@@ -76,7 +69,6 @@ enum class Feature : std::uint8_t {
   kAclClusterCommands = 4,     // ACL rules can name CLUSTER BOOTSTRAP, CLUSTER DRAIN and CLUSTER RECOVER.
   kBloomOffsetError = 4,       // BF.LOADCHUNK reports an iterator that equals its chunk's size as a bad offset.
   kContentSizes = 4,           // Nominal sizes use Object::content_bytes, also for MEMORY USAGE in a logged script.
-  kDrain = 4,                  // A node can be drained with CLUSTER DRAIN.
   kDropOnlyIndexedKeys = 4,    // FT.DROPINDEX DD and FT.DROP keep the keys that Redis would not have indexed.
   kExactJsonIntegers = 4,      // JSON.NUMINCRBY and JSON.NUMMULTBY are exact for integers above 2^63-1, or fail.
   kHashedRequirepass = 4,      // requirepass is logged and stored as a hash (password_hash.h).
@@ -90,46 +82,25 @@ enum class Feature : std::uint8_t {
                                // extra margin, and eviction pays back an overdraft (memory_budget.h).
   kOwnMath = 4,                // Subnormals, tonumber and close cases of Lua's math do not depend on the C library.
   kOwnRegex = 4,               // ARGREP and JSONPath's =~ use server/regex, not RE2. ARGREP's steps are limited.
-  kPoisonReads = 4,            // Members tell each other of reads that crash nodes.
   kProxyProofs = 4,            // A proxy port proves its identity to the nodes that it connects to.
-  kProxySessions = 4,          // Commands from a proxy port belong to sessions that store their replies.
-  kSharedSettings = 4,         // Node settings, and search options by CONFIG SET, can be stored for all nodes.
   kSkipInitialScanCheck = 4,   // An index's keys cannot be dropped if SKIPINITIALSCAN may have skipped some.
                                // FT.CREATE does not store that option if there is nothing to skip.
   kUnlimitedSearchOption = 4,  // FT.CONFIG GET shows a negative value as "unlimited".
   // The other features of this level concern shards (docs/internals/shards.md).
-  kAllValuesInParts = 4,     // All types of values move in parts, and so do the groups of a stream.
-  kConfirmedCounts = 4,      // A further round confirms a count of the keys of all shards.
   kCrossShardSkips = 4,      // A skipped step's request is refused. Only an operator skips a committed part.
   kDeepSplitReplies = 4,     // The reply to a part may be nested more than 32 levels deep.
   kDefinitionLocks = 4,      // A lock on definitions blocks no slot. A move withholds locked definitions.
-  kHomeShardChannels = 4,    // The home shard gets the messages of shard channels, and counts receivers.
-  kIdentityReports = 4,      // Members send each other identity reports (identity_check.h).
-  kMixedForm = 4,            // The mixed form fetches excerpts of values, and reads are divided among the owners.
-  kOlderShardNotice = 4,     // A leader tells its followers while another shard is below this level.
-  kOneShiftPerMove = 4,      // A move uses one shift for all expiry times.
-  kParticipantConsent = 4,   // Participants consent, and may keep a CLIENT ONCE id and its reply. Borrowed keys keep
-                             // their expiry times, and a part runs at the time of its commit or lock.
-                             // Gathered requests can be undone.
   kReconciledCopies = 4,     // A copy of a shard can be reconciled with the slots that have moved since.
   kRehearsingLocks = 4,      // A locked key does not expire. A participant rehearses scripts in the Lock entry.
-  kRelays = 4,               // Nodes relay messages between shards.
   kScriptsSeeAllShards = 4,  // Proxied and cross-shard scripts are undone whole, and call no command for all keys.
-  kShardHttpPorts = 4,       // A leader tells its followers the HTTP ports of the other shards' nodes.
-  kShardSearchPlans = 4,     // Searches gather statistics from all shards, and FT.AGGREGATE is divided otherwise.
-  kSplitScripts = 4,         // Scripts run in split parts.
   kStuckLocks = 4,           // Lock requests and reads of the whole keyspace do not wait for a stuck lock.
 
-  kCachedProxyScripts = 5,    // A proxied client's EVAL enters the replicated cache even if the script only reads.
   kExactWatch = 5,            // EXEC tells apart keys in one place of the WATCH table, or fails (ChangeHistory).
-  kInheritedReplies = 5,      // A coordinator logs the participants' replies to an attempt of an earlier term.
   kJsonRepeatedPath = 5,      // JSON.GET with one path given twice replies with an object.
   kJsonRootOperandOnce = 5,   // A JSONPath filter evaluates an operand that begins with `$` once, in fewer steps.
   kRestoreDropsSettings = 5,  // A restore removes the node settings that the old cluster has stored for all nodes.
   kSessionReplyBudget = 5,    // The replies of sessions are charged to a budget. A request is deferred if that is
                               // used up, or if it is a read that is not short (short_reads.h).
-  kStandaloneProxy = 5,       // Nodes accept a standalone proxy.
-  kTokenOffset = 5,           // A group that replaces another adds an offset to its fencing tokens.
 
   kAtomicScripts = 6,  // A script or transaction that the server ends is undone. Its limits follow the data and the
                        // machines (script_meter.h).
@@ -137,12 +108,8 @@ enum class Feature : std::uint8_t {
   kMachineBudget = 6,  // Writes are limited by the machines' memory. One whose reply or working memory does not fit is
                        // refused whole (memory/transient_memory.h).
 
-  kLoggedMessages = 6,  // A proxied PUBLISH is logged, and other shards forward such messages to the home shard's log.
-  kMeasuredReads = 6,   // Any read that precedes a write of its session is logged, and runs within a budget
-                        // (read_meter.h). The reply of a queued TIME is not charged to its session.
-
-  kPathProbes = 6,    // Nodes probe the paths between them, and report their health in their status.
-  kRelayedLinks = 6,  // A node relays the link of a standalone proxy to a leader.
+  kMeasuredReads = 6,  // Any read that precedes a write of its session is logged, and runs within a budget
+                       // (read_meter.h). The reply of a queued TIME is not charged to its session.
 
   kChangeTimes = 6,  // A change of a setting or a user records its time (state/change_times.h).
   kTicketKey = 6,    // Tickets are signed with a stored key, and a login has one too (group/ticket_key.h).
@@ -183,5 +150,18 @@ inline constexpr std::uint8_t kNewestLevel = kSeventhLevel;
 // The level of the previous release. No leader writes below it, and no running peer lacks it. Only stored entries do.
 inline constexpr std::uint8_t kFloorLevel = kSixthLevel;
 }  // namespace commands
+
+// A feature that a running member or shard may lack. Naming any other does not compile, so when the floor rises, the
+// compiler shows each branch that can be deleted.
+class NewFeature {
+ public:
+  consteval NewFeature(Feature feature) : feature_(feature) {
+    if (has(feature, commands::kFloorLevel)) throw "every running node has this feature";
+  }
+  [[nodiscard]] constexpr bool is_in(std::uint64_t level) const { return has(feature_, level); }
+
+ private:
+  Feature feature_;
+};
 
 }  // namespace redraft

@@ -26,7 +26,7 @@ enum class ValueEdit : std::uint8_t {
   kStreamErase,   // id
   kStreamTrim,    // a flag for all entries, the first id that stays
   kStreamState,   // the ids, counters and consumer groups
-  // With kAllValuesInParts:
+  // From feature level 4:
   kHashSetUntil,     // field, value, expiry time
   kArraySet,         // index, element
   kArrayErase,       // first index, last index

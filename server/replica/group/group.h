@@ -103,7 +103,7 @@ class Group final : public Snapshots::Node, public MemoryLimiter::Owner {
   [[nodiscard]] const ClusterLevel& level() const { return level_; }
   // Returns the feature level for the next entry.
   [[nodiscard]] std::uint8_t feature_level() const;
-  [[nodiscard]] bool supports(Feature feature) const { return has(feature, feature_level()); }
+  [[nodiscard]] bool supports(NewFeature feature) const { return feature.is_in(feature_level()); }
   // Returns the status that this node sends to its peers. Memory and disk usage are from the last sample.
   [[nodiscard]] PeerStatus status();
   [[nodiscard]] MachineMemory& machine_memory() override { return machine_memory_; }

@@ -75,7 +75,7 @@ void Peers::secrets_changed() {
     if (link == nullptr || !link->proven) continue;
     if (!is_proof_valid(*link)) {
       refuse(*link, "has proven only a cluster-secret that was removed");
-    } else if (has(Feature::kRenewedProofs, link->peer.features.highest)) {
+    } else if (NewFeature(Feature::kRenewedProofs).is_in(link->peer.features.highest)) {
       table_.send(id, kRenewedProof, own_proof(*link));
     }
   }

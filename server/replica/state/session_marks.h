@@ -59,7 +59,7 @@ inline constexpr std::string_view kReplies = "replies";
 // The second argument is the session's term.
 inline constexpr std::string_view kClose = "close";
 inline constexpr std::string_view kEnd = "end";
-// Needs kCachedProxyScripts. The second argument is a script that the connection has sent with EVAL or EVAL_RO.
+// The second argument is a script that the connection has sent with EVAL or EVAL_RO.
 inline constexpr std::string_view kScript = "script";
 }  // namespace session_change
 

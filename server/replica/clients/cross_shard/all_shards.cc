@@ -53,8 +53,8 @@ ShardScope reach_of_queued(std::string_view queued) {
   return reach;
 }
 
-bool all_shards_have(Feature feature, const ShardNetwork& network) {
-  return std::ranges::all_of(network.shards(), [&](ShardId shard) { return has(feature, network.level_of(shard)); });
+bool all_shards_have(NewFeature feature, const ShardNetwork& network) {
+  return std::ranges::all_of(network.shards(), [&](ShardId shard) { return feature.is_in(network.level_of(shard)); });
 }
 
 bool scan_leaves_shard(std::span<const std::string_view> arguments, const store::Store& store, std::uint32_t db) {

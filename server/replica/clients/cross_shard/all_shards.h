@@ -27,7 +27,7 @@ enum class ShardScope : std::uint8_t {
 [[nodiscard]] ShardScope reach_of(const commands::Command& command, std::span<const std::string_view> arguments);
 // Returns the widest reach of a transaction's queued commands.
 [[nodiscard]] ShardScope reach_of_queued(std::string_view queued);
-[[nodiscard]] bool all_shards_have(Feature feature, const ShardNetwork& network);
+[[nodiscard]] bool all_shards_have(NewFeature feature, const ShardNetwork& network);
 // Returns true if a SCAN is going to reach a slot of another shard before it has visited COUNT keys.
 [[nodiscard]] bool scan_leaves_shard(std::span<const std::string_view> arguments, const store::Store& store,
                                      std::uint32_t db);

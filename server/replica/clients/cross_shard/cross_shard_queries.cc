@@ -51,7 +51,7 @@ std::vector<std::string> scripts_to_share(std::span<const ShardStep> answers) {
 void CrossShardCommands::begin_query(Request& request, Attempts::Requests& requests) {
   Query& query = request.query;
   const auto can_pause = [&](const auto& one) {
-    return has(Feature::kPausesForReads, protocol_.network().level_of(one.first));
+    return NewFeature(Feature::kPausesForReads).is_in(protocol_.network().level_of(one.first));
   };
   query.is_confirmed = counts_keys(*request.command);
   query.covers_all_writes = query.is_confirmed && std::ranges::all_of(requests, can_pause);

@@ -37,7 +37,7 @@ class RequestConditions {
   void add_to(Attempts::Requests& requests) const;
   // Returns true if the consents show that a shard cannot run the scripts that the plan gives it.
   [[nodiscard]] static bool rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt);
-  // Adds the consents to the plan of the commit. Requires kParticipantConsent.
+  // Adds the consents to the plan of the commit.
   void complete(CommitPlan& commit, const Attempts::Attempt& attempt) const;
 
  private:

@@ -234,10 +234,10 @@ std::string ProxyProofs::subject_of(const store::SessionTable::Key& key) const {
   return fmt::format("session {} {} {}", group, key.term, key.connection);
 }
 
-bool ProxyProofs::any_shard_lacks(Feature feature) const {
+bool ProxyProofs::any_shard_lacks(NewFeature feature) const {
   return !group_.supports(feature) || std::ranges::any_of(shard_network_.shards(), [this, feature](ShardId shard) {
     const ShardNetwork::Identity identity = shard_network_.identity_of(shard);
-    return !identity.text.empty() && !has(feature, identity.level);
+    return !identity.text.empty() && !feature.is_in(identity.level);
   });
 }
 

@@ -40,7 +40,7 @@ class ProxyProofs {
   // These serve CLIENT PROXIED VIEW and MISMATCH.
   [[nodiscard]] std::vector<protocol::Identity> list_identities() const;
   void note_mismatch(std::string_view identity, std::string_view address, std::string_view reason);
-  [[nodiscard]] bool any_shard_lacks(Feature feature) const;
+  [[nodiscard]] bool any_shard_lacks(NewFeature feature) const;
 
  private:
   [[nodiscard]] std::string_view check_purpose(const Session& session, const protocol::Handshake& handshake) const;

@@ -15,8 +15,8 @@ namespace redraft::replica {
 class Group;
 class PoisonReads;
 
-// Names the parts of values that a coordinator fetches with a kLock or kRead. Without kMixedForm there is no such
-// record, and all values are sent whole.
+// Names the parts of values that a coordinator fetches with a kLock or kRead. Without this record, all values
+// are sent whole.
 struct FetchRequest {
   std::map<std::string, commands::Excerpt, std::less<>> excerpts = {};  // by key
   std::uint32_t whole_types = 0;  // the Excerpt::whole_types of all other keys, which are not sent if this is 0

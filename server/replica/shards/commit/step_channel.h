@@ -52,7 +52,7 @@ class StepChannel {
   bool log(const ShardStep& step, std::uint64_t delay_us = 0);
   // Returns the progress in the last message from `shard`, or null if none has arrived in this term.
   [[nodiscard]] const Progress* progress_of(ShardId shard) const;
-  // Returns what a grant to `coordinator` says about this shard's clocks. It is empty without kParticipantConsent.
+  // Returns what a grant to `coordinator` says about this shard's clocks. It is empty until they are compared.
   [[nodiscard]] Consent consent_for(ShardId coordinator) const;
   // Call it when this node's term as the leader begins or ends.
   void reset();

@@ -44,7 +44,7 @@ class SlotMover {
     bool once_ids_sent = false;
     bool awaits_consent = true;  // piece 0 has no keys, and asks for the target's clock
     // Converts all expiry times of this attempt, so that both shards agree on which of them raises an expiry event. Not
-    // set without kOneShiftPerMove, where the target chooses a shift for each piece.
+    // set if the target has given no consent. It then chooses a shift for each piece.
     std::optional<std::int64_t> shift_ms = {};
     std::uint32_t rounds = 0;  // how often the changed keys have been sent
     std::uint64_t pieces_sent = 0;

@@ -36,7 +36,7 @@ struct ScanRequest {
   std::uint64_t serial = 0;
   std::uint64_t definition = 0;  // the digest of the definition with which the coordinator has parsed the command
   std::vector<std::string> arguments = {};
-  std::string statistics = {};  // see commands::prepare_search; only for shards with kShardSearchPlans
+  std::string statistics = {};  // see commands::prepare_search
   std::string stamp = {};       // from an earlier search; a prepared scan uses that of its own pause
 
   void fields(auto& codec) {

@@ -33,7 +33,7 @@ constexpr std::string_view kScanSizeError =
 bool all_shards_can_pause(const ShardNetwork& network) {
   return std::ranges::all_of(network.shards(), [&](ShardId shard) {
     const std::uint32_t level = network.level_of(shard);
-    return level == 0 || has(Feature::kPausesForReads, level);
+    return level == 0 || NewFeature(Feature::kPausesForReads).is_in(level);
   });
 }
 

@@ -11,8 +11,8 @@
 
 namespace redraft::replica {
 
-// The records of the mixed form of a cross-shard request (docs/internals/shards.md, "The mixed form"). They need
-// kMixedForm on all of the request's shards. The enumerators' numbers are part of the log format.
+// The records of the mixed form of a cross-shard request (docs/internals/shards.md, "The mixed form").
+// The enumerators' numbers are part of the log format.
 
 // Returns true if the id is that of a command which can have this many arguments.
 [[nodiscard]] inline bool is_call(commands::CommandId id, std::size_t argument_count) {

@@ -227,7 +227,7 @@ struct RecordedConsent {
   friend bool operator==(const RecordedConsent&, const RecordedConsent&) = default;
 };
 
-// The fields of CommitPlan that need kParticipantConsent.
+// The fields of CommitPlan that entries below feature level 4 lack.
 struct PlanExtension {
   bool given = false;
   std::uint64_t fingerprint = 0;  // as in LockConditions
