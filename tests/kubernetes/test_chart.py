@@ -6,7 +6,7 @@ import time
 
 from release import Release, Writes, eventually, recipe
 
-RELEASE_0_3_0 = "78a8cbe9"
+PREVIOUS = "d6df3cc9"
 FIRST = ["redraft-1", "redraft-2", "redraft-3"]
 SECOND = ["redraft-shard2-1", "redraft-shard2-2", "redraft-shard2-3"]
 UPGRADE = "helm upgrade redraft packaging/helm --reuse-values"
@@ -14,10 +14,10 @@ IMAGE = {"repository": "localhost/redraft", "tag": "new"}
 
 
 class GoodDays(Release):
-    def test_an_upgrade_from_0_3_0_keeps_all_writes_and_ends_bootstrapping(self):
-        self.sh(f"git archive {RELEASE_0_3_0} packaging/helm docs/operate/monitoring | tar -x -C {self.directory}")
-        values = self.values(shards=2, image={**IMAGE, "tag": "0.3.0"}, backup={"enabled": True})
-        # The image of 0.3.0 has only the server here, so the hook that divides the slots cannot run.
+    def test_an_upgrade_from_0_6_0_keeps_all_writes_and_ends_bootstrapping(self):
+        self.sh(f"git archive {PREVIOUS} packaging/helm docs/operate/monitoring | tar -x -C {self.directory}")
+        values = self.values(shards=2, image={**IMAGE, "tag": "0.6.0"}, backup={"enabled": True})
+        # The image of 0.6.0 has only the server here, so the hook that divides the slots cannot run.
         self.sh(f"helm install redraft {self.directory}/packaging/helm {values} --no-hooks")
         eventually(lambda: len(self.ready_pods()) == 6, "ready pods")
         eventually(lambda: self.ask("CLUSTER", "REBALANCE", pod="redraft-1"), "rebalance")

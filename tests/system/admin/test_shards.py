@@ -188,7 +188,7 @@ class Operation(unittest.TestCase):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         admin.ask("cert", "create", "--dir", directory, "node")
         files = {"cert": directory / "node.crt", "key": directory / "node.key", "ca-cert": directory / "ca.crt"}
-        options = ["--tls-cluster", "yes", "--cluster-secret", "secret", "--feature-level-max", 3,
+        options = ["--tls-cluster", "yes", "--cluster-secret", "secret", "--feature-level-max", 6,
                    *(word for name, path in files.items() for word in (f"--tls-{name}-file", path))]
         with Sharded(2, 3, options) as cluster:
             ask(cluster.nodes[0], "ACL", "SETUSER", "operator", "on", ">password", "+@all", "~*")
@@ -213,7 +213,7 @@ class Operation(unittest.TestCase):
             nodes = wait_for(lambda: (status := secure("status", status=None))["ok"] and status["nodes"], "TLS ports")
             self.assertEqual([(node["shard"], node["address"]) for node in nodes],
                              [(1 + i // 3, f"127.0.0.1:{port}") for i, port in enumerate(tls_ports)])
-            self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [3] * 6)
+            self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [6] * 6)
             secure("upgrade", "finalize", "--yes")
             self.assertEqual([node["feature_level_max"] for node in secure("upgrade", "status")["nodes"]], [0] * 6)
             secure("report", directory / "report")

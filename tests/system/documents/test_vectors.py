@@ -3,10 +3,12 @@
 import pathlib
 import random
 import struct
+import tempfile
 import unittest
 
-from cluster import Cluster, wait_for
+from cluster import SERVER, Cluster, wait_for
 from documents.indexed import QUICK_ELECTIONS, SEED
+from released.test_released import unpack_server
 from shards.routing import Movable, pipeline, plain
 from shards.sharded import ask
 
@@ -137,11 +139,16 @@ class Graphs(unittest.TestCase):
             self.assertGreater(figures(node)["graph_searches"], searches)
 
     def test_an_index_of_level_3_stays_exact(self):
-        node, = self.enterContext(Cluster(1, (*OPTIONS, "--feature-level-max", 3))).nodes
+        old = unpack_server("78a8cbe9", pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())))
+        cluster = self.enterContext(Cluster(1, server=old))
+        node, = cluster.nodes
         with node.connect() as connection:
             connection.ask(*CREATE)
             self.write(connection, range(100))
-            connection.ask("CONFIG", "SET", "feature-level-max", 4)
+        node.kill()
+        node.command = [str(SERVER), *node.command[1:], *map(str, OPTIONS)]
+        cluster.start()
+        with node.connect() as connection:
             connection.ask("FT.ALTER", "i", "SCHEMA", "ADD", "t", "TAG")
             self.check_recall(node)
             self.assertEqual([figures(node)[name] for name in ("graph_vectors", "graph_backlog")], [0, 0])

@@ -48,17 +48,6 @@ class Bounds(unittest.TestCase):
             limit_data(follower, 512 * MB)
             self.assertEqual(cluster.wait_equal(), digest)
 
-    def test_below_level_four_a_large_transaction_is_refused_whole(self):
-        """Its script would get no extra margin at apply, and would stop between the LPOP and the RPUSH."""
-        with Cluster(1, ["--maxmemory", "4mb", "--feature-level-max", "3"]) as cluster, cluster.connect() as client:
-            client.ask("RPUSH", "todo", "job")
-            client.ask("MULTI")
-            for number in range(100):
-                client.call("SET", number, "x" * 100_000)
-            client.call("EVAL", "return redis.call('rpush', 'done', redis.call('lpop', 'todo'))", 0)
-            self.assertTrue(client.call("EXEC").raw.startswith(b"-EXECABORT"))
-            self.assertEqual(client.ask("LLEN", "todo"), 1)
-
     def test_a_script_that_overwrites_a_value_reuses_its_memory(self):
         with Cluster(1, ["--maxmemory", "100mb"]) as cluster, cluster.connect(timeout=60) as client:
             limit_data(cluster.nodes[0], data_segment(cluster.nodes[0]) + 64 * MB)

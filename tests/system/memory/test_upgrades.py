@@ -26,9 +26,11 @@ class Upgrades(unittest.TestCase):
         with self.old_cluster() as cluster:
             with cluster.connect() as client:
                 keys = fill(client, count=40_000)
-            for node, new in [*zip(cluster.nodes, self.commands)] * 2:
+            for node, new in zip(cluster.nodes, self.commands):
                 self.assertEqual(node.stop(), 0)
                 node.command = new
+            for node in cluster.nodes * 2:
+                self.assertEqual(node.stop(), 0)
                 cluster.start()
                 with cluster.connect() as client:
                     client.ask("DEL", *keys[:500])

@@ -1,5 +1,5 @@
 """Tests the Debian package on a minimal Debian 12: installation, three nodes started from its units, backup and
-restore, the upgrade from 0.2.0, log rotation and removal. Also tests the tarball, and the image, which is built by
+restore, the upgrade from 0.6.0, log rotation and removal. Also tests the tarball, and the image, which is built by
 following the Containerfile without a container engine.
 
 debootstrap creates the system, so this needs root, network access and several minutes, and only --long runs it. A
@@ -133,18 +133,18 @@ class Package(BareDebian):
         wait_for(lambda: subprocess.run(words, capture_output=True).returncode == 0, "a healthy cluster", LIMIT_S)
 
     def make_old_package(self):
-        """Repacks the package with the released server and packaging files of 0.2.0, which called itself 0.1.0."""
+        """Repacks the package with the released server and packaging files of 0.6.0."""
         folder = self.directory / "old"
         run("dpkg-deb", "--raw-extract", self.path("/redraft.deb"), folder)
         (folder / "usr/bin/redraft-admin").unlink()
         (folder / "DEBIAN/md5sums").unlink()
         (folder / "usr/bin/redraft-server").write_bytes(
-            lzma.decompress((ROOT / "tests/system/released/e6c4ab9/redraft-server.xz").read_bytes()))
+            lzma.decompress((ROOT / "tests/system/released/d6df3cc9/redraft-server.xz").read_bytes()))
         for name, source in (("etc/redraft/redraft.conf", "redraft.conf"), ("DEBIAN/postinst", "debian/postinst"),
                              ("DEBIAN/prerm", "debian/prerm"), ("DEBIAN/postrm", "debian/postrm")):
-            (folder / name).write_text(run("git", "-C", ROOT, "show", f"e6c4ab9:packaging/{source}"))
+            (folder / name).write_text(run("git", "-C", ROOT, "show", f"d6df3cc9:packaging/{source}"))
         control = folder / "DEBIAN/control"
-        control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.1.0", control.read_text()))
+        control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.6.0", control.read_text()))
         run("dpkg-deb", "-Znone", "--build", folder, self.path("/old.deb"))
 
     def service(self, unit, instance):
@@ -185,9 +185,9 @@ class Package(BareDebian):
         self.install(file="/old.deb")
         nodes = self.start_three_nodes()
         with wait_for(lambda: self.leader(nodes), "leader", LIMIT_S).connect() as connection:
-            connection.ask("SET", "k", "from 0.2.0")
+            connection.ask("SET", "k", "from 0.6.0")
         self.install()
-        self.assertEqual({one["version"] for one in self.admin(nodes[0], "status")["nodes"]}, {"0.2.0"})
+        self.assertEqual({one["version"] for one in self.admin(nodes[0], "status")["nodes"]}, {"0.6.0"})
         for position, node in enumerate(nodes):
             node.stop()
             nodes[position] = self.start(node.port)
@@ -195,7 +195,7 @@ class Package(BareDebian):
         self.admin(nodes[0], "upgrade", "finalize", "--yes")
         self.assertTrue(self.admin(nodes[0], "upgrade", "status")["complete"])
         with wait_for(lambda: self.leader(nodes), "leader", LIMIT_S).connect() as connection:
-            self.assertEqual(connection.ask("GET", "k"), b"from 0.2.0")
+            self.assertEqual(connection.ask("GET", "k"), b"from 0.6.0")
 
     def test_the_package_installs_and_three_nodes_serve(self):
         self.install("logrotate")

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from cluster import Cluster, RedisServer, StandaloneProxy, free_ports, wait_for
 from faults.proxy import CuttableCluster
-from released.test_released import unpack_server
+from released.test_released import PREVIOUS, unpack_server
 from resp import Closed, command
 from sessions.clients import SEED
 from sessions.failures import KILL, PARTITION, PAUSE, TERMINATE, fail_leader, leader_of, transfer, wait_until_whole
@@ -401,7 +401,7 @@ class Relay(OneSubscriber):
     def test_a_proxy_of_the_last_release_gets_logged_messages(self):
         self.start(Cluster(1))
         old = StandaloneProxy(self.cluster.nodes)
-        old.command[0] = str(unpack_server("09372d40", Path(self.enterContext(tempfile.TemporaryDirectory()))))
+        old.command[0] = str(unpack_server(PREVIOUS, Path(self.enterContext(tempfile.TemporaryDirectory()))))
         subscriber, publisher = (self.enterContext(proxy.connect()) for proxy in [self.enterContext(old)] * 2)
         subscriber.ask("SUBSCRIBE", "news")
         for sender in (publisher, self.publisher):

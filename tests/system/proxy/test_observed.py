@@ -12,7 +12,7 @@ from admin import admin_tool
 from cluster import Cluster, Proxied, StandaloneProxy, free_ports, wait_for
 from proxy.link_relay import LinkRelay
 from proxy.test_standalone_trust import SECRET, prove
-from released.test_released import unpack_server
+from released.test_released import PREVIOUS, unpack_server
 from resp import Closed, Connection
 from sessions.clients import Clients
 from sessions.failures import wait_until_whole
@@ -196,8 +196,8 @@ class Status(unittest.TestCase):
 
 
 class RollingUpgrade(unittest.TestCase):
-    def test_old_and_new_proxies_serve_their_clients_while_the_nodes_of_0_5_0_are_upgraded(self):
-        old = unpack_server("09372d40", Path(self.enterContext(tempfile.TemporaryDirectory())))
+    def test_old_and_new_proxies_serve_their_clients_while_the_nodes_are_upgraded(self):
+        old = unpack_server(PREVIOUS, Path(self.enterContext(tempfile.TemporaryDirectory())))
         for cluster in (Cluster(server=old, short_timeout=True), Movable(2, 3, server=old, short_timeout=True)):
             with cluster, contextlib.ExitStack() as stack:
                 proxies = [StandaloneProxy(cluster.nodes), StandaloneProxy(cluster.nodes)]
@@ -205,8 +205,7 @@ class RollingUpgrade(unittest.TestCase):
                 for proxy in proxies:
                     stack.enter_context(proxy)
                 turns = iter(range(1000))
-                clients = stack.enter_context(Clients(lambda **options: proxies[next(turns) % 2].connect(**options),
-                                                      loses_watches=True))
+                clients = stack.enter_context(Clients(lambda **options: proxies[next(turns) % 2].connect(**options)))
                 for group in getattr(cluster, "groups", [cluster.nodes]):
                     for node in group:
                         clients.resume()

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cluster import SANITIZED, SERVER, Cluster, Process, Proxied, StandaloneProxy, free_ports, wait_for
 from proxy.test_standalone_trust import SECRET, prove
-from released.test_released import unpack_server
+from released.test_released import PREVIOUS, unpack_server
 from resp import Connection, command
 from shards.sharded import NO_SLOTS, SLOTS, Sharded, ask, cluster_info
 from tls.certificates import Authority
@@ -113,16 +113,15 @@ class OneShard(Case):
         near, leader, *_ = self.start(Cluster(5))
         self.expect_no_marks(leader, self.connect(near))
 
-    def test_release_0_5_0_in_each_place(self) -> None:
+    def test_the_previous_release_in_each_place(self) -> None:
         for position in range(3):
             with self.subTest(position=position):
-                old = unpack_server("09372d40", Path(self.enterContext(tempfile.TemporaryDirectory())))
+                old = unpack_server(PREVIOUS, Path(self.enterContext(tempfile.TemporaryDirectory())))
                 cluster = Cluster()
                 cluster.nodes[position].command[0] = str(old)
                 near, leader, _ = self.start(cluster)
                 client = self.connect(near)
-                if position == 2:
-                    self.expect_marks(leader, client)
+                self.expect_marks(leader, client)
                 with leader.connect() as writer:
                     self.expect_fresh_reads(writer.ask, client)
                     self.expect_fresh_reads(writer.ask, self.connect(near, server=old))

@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 from cluster import SERVER, Cluster, wait_for
-from released.test_released import setUpModule, unpack_server  # noqa: F401
+from released.test_released import level_of, setUpModule, unpack_server  # noqa: F401
 from resp import Connection
 from shards.sharded import Sharded
 from shards.test_scans import KINDS, SMALL, Scanned
@@ -17,11 +17,6 @@ for _, words in ipairs({{'SCAN', 0}, {'SCAN', 0, 'COUNT', 99999}, {'SSCAN', 'set
                         {'JSON.SET', 'k', '$', 1, 'FPHA', 'FP16'}}) do
   redis.call('RPUSH', 'results', redis.sha1hex(cjson.encode(redis.pcall(unpack(words)))))
 end"""
-
-
-def level_of(node):
-    with node.connect() as connection:
-        return int(connection.info("raft")["raft_cluster_level"])
 
 
 class Cursors(unittest.TestCase):

@@ -1,7 +1,7 @@
-"""While some shards run 0.3.0, their proxy ports and ours work together, but neither reaches an emptied shard."""
+"""The proxy ports of this release and the previous one work together, but neither reaches an emptied shard."""
 
 from cluster import SERVER, wait_for
-from released.test_released import setUpModule, unpack_server  # noqa: F401
+from released.test_released import PREVIOUS, setUpModule, unpack_server  # noqa: F401
 from resp import Connection
 from shards.sharded import NO_SLOTS, Sharded, ask
 from shards.test_identity import WithIdentities, empty, wait_for_mismatch, wait_for_state
@@ -10,7 +10,7 @@ from shards.test_identity import WithIdentities, empty, wait_for_mismatch, wait_
 class MixedShards(WithIdentities):
     def test_an_emptied_shard_of_either_release_gets_no_requests(self):
         cluster = self.enterContext(Sharded(0, proxy=True))
-        released = unpack_server("78a8cbe9", cluster.directory)
+        released = unpack_server(PREVIOUS, cluster.directory)
         servers = released, released, SERVER
         lost, old, new = [cluster.start_group(1, *NO_SLOTS, server=server)[0] for server in servers]
         for node, slots in (lost, (0, 5000)), (old, (5001, 10000)), (new, (10001, 16383)):

@@ -7,26 +7,21 @@ The test takes ten minutes with --long; otherwise each node is the leader once.
 import itertools
 import os
 import random
-import shutil
 import tempfile
 import time
 import unittest
 from pathlib import Path
 
-from cluster import SERVER, Cluster, free_ports, wait_for
-from durability.test_same_everywhere import FUNCTIONS, ITERATES, chance
+from cluster import SERVER, Cluster
+from durability.test_same_everywhere import FUNCTIONS, chance
 from fuzz import payloads
 from fuzz_grammar import FAMILIES, Generator
 from load import Load
-from released.test_released import RELEASES, setUpModule, unpack_server  # noqa: F401
-from resp import Connection, command
+from released.test_released import FLOOR, PREVIOUS, level_of, setUpModule, unpack_server  # noqa: F401
+from resp import command
 
 SECONDS = 600 if os.environ.get("REDRAFT_LONG") else 0
 BATCH, BATCHES = 50, 20
-# Below feature level 3, the order of KEYS depends on when a node has freed its expired keys. Nodes of one release
-# diverge too if a script stores that order.
-ITERATES_IN_ORDER = "local names = redis.call('KEYS','*') table.sort(names) " + ITERATES.replace(
-    "redis.call('KEYS','*')", "names")
 
 
 class Mixed(unittest.TestCase):
@@ -37,12 +32,11 @@ class Mixed(unittest.TestCase):
             leader.ask("FUNCTION", "LOAD", "REPLACE", FUNCTIONS)
             for _ in range(BATCHES):
                 batch = [chance(rng) if rng.random() < 0.3 else self.generator.command() for _ in range(BATCH)]
-                batch = [[ITERATES_IN_ORDER if word == ITERATES else word for word in words] for words in batch]
                 leader.send_raw(b"".join(command(*words) for words in batch))
                 good += sum(not leader.read().is_error for _ in batch)
         return good
 
-    def mix(self, cluster, level):
+    def mix(self, cluster):
         rng, rounds, good, writes, begin = random.Random(1), 0, 0, 0, time.monotonic()
         with cluster.connect() as leader:
             self.generator = Generator(rng, FAMILIES, payloads(leader))
@@ -55,40 +49,16 @@ class Mixed(unittest.TestCase):
             rounds += 1
             if rounds >= len(cluster.nodes) and time.monotonic() - begin >= SECONDS:
                 break
-        with cluster.connect() as leader:
-            self.assertEqual(int(leader.info("raft").get("raft_cluster_level", 1)), level)
+        self.assertEqual(level_of(cluster.wait_leader()), FLOOR)
         print(f"  {time.monotonic() - begin:.0f} s, {rounds} turns of leadership, {good} random commands and {writes} "
               "writes beside them: equal digests after each turn", flush=True)
 
     def test_two_versions_under_load_have_equal_digests(self):
-        directory = Path(tempfile.mkdtemp(prefix="mixed-"))
-        self.addCleanup(shutil.rmtree, directory, ignore_errors=True)
-        for release, (_, level) in RELEASES.items():
-            cluster = Cluster(server=unpack_server(release, directory), short_timeout=True)
-            cluster.nodes[0].command[0] = str(SERVER)
-            with self.subTest(release), cluster:
-                wait_for(lambda: cluster.nodes[0].answers(), "the new version")
-                self.mix(cluster, level)
-
-    def test_a_command_does_not_run_after_an_id_that_the_leader_does_not_know(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mixed-")))
-        cluster, (proxy_port,) = Cluster(server=unpack_server("76a1af7", directory)), free_ports(1)
-        new = cluster.nodes[2]
-        new.command = [str(SERVER), *new.command[1:], "--proxy-port", str(proxy_port)]
-        requests = command("CLIENT", "ONCE", f"{time.time_ns() // 1_000_000}-id") + command("INCR", "n")
+        cluster = Cluster(server=unpack_server(PREVIOUS, directory), short_timeout=True)
+        cluster.nodes[0].command[0] = str(SERVER)
         with cluster:
-            cluster.hand_over(cluster.nodes[0])
-            # A new follower redirects newer commands until it has applied an entry and has the members on disk.
-            with new.connect() as probe:
-                wait_for(lambda: b"unknown" in probe.call("DELIFEQ", "k", "v").value, "known feature level")
-            with new.connect() as follower, Connection(proxy_port) as proxied:
-                for connection in (follower, proxied):
-                    connection.send_raw(requests)
-                    self.assertIn(b"unknown subcommand", connection.read().value)
-                self.assertIn(b"did not run", follower.read().value)
-                self.assertTrue(proxied.at_end())
-            with cluster.connect() as leader:
-                self.assertEqual(leader.ask("EXISTS", "n"), 0)
+            self.mix(cluster)
 
     def test_a_log_that_uses_more_databases_than_at_bootstrap(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mixed-")))

@@ -1,4 +1,4 @@
-"""Data stored by a released version must open completely, and a rolling upgrade and downgrade must work.
+"""Data stored by a released version must open completely, and a rolling upgrade from the previous one must work.
 
 Next to this file is a directory for each release, named after its commit. It holds that release's server and the data
 directories of three nodes that were killed with -9, one of which was lagging. If the cluster has a password, the file
@@ -25,6 +25,9 @@ LONG = bool(os.environ.get("REDRAFT_LONG"))
 # By commit: the release and its feature level.
 RELEASES = {"76a1af7": ("0.1.0", 1), "e6c4ab9": ("0.2.0", 2), "78a8cbe9": ("0.3.0", 3), "80f68a09": ("0.4.0", 4),
             "09372d40": ("0.5.0", 5), "d6df3cc9": ("0.6.0", 6)}
+*OLDER, PREVIOUS = RELEASES
+FLOOR = RELEASES[PREVIOUS][1]
+HELD = ("--feature-level-max", str(FLOOR))
 
 
 def setUpModule():
@@ -73,6 +76,11 @@ class Stored(Cluster):
             self.nodes = [NodeWithPassword(node, password.read_text()) for node in self.nodes]
 
 
+def level_of(node):
+    with node.connect() as connection:
+        return int(connection.info("raft").get("raft_cluster_level", 1))
+
+
 def follows(node):
     """Returns whether the node is a member of the cluster and can reach its leader."""
     with node.connect(timeout=5) as connection:
@@ -109,17 +117,16 @@ class Released(unittest.TestCase):
     def roll(self, order):
         """Under load, upgrades every node to this version, downgrades it and upgrades it again. `order` arranges the
         nodes, which it receives with the leader first."""
-        for release in RELEASES:
-            old = unpack_server(release, self.directory)
-            with self.subTest(release), Cluster(server=old, short_timeout=True) as cluster:
-                with Recording(cluster) as recording:
-                    for server, how in ((SERVER, signal.SIGTERM), (old, signal.SIGKILL), (SERVER, signal.SIGKILL)):
-                        for node in order([cluster.wait_leader(), *cluster.followers()]):
-                            recording.grow(100)
-                            self.replace(node, server, how)
-                    recording.grow(100)
-                self.assertEqual(recording.check(), [])
-                cluster.wait_equal()
+        old = unpack_server(PREVIOUS, self.directory)
+        with Cluster(options=HELD, server=old, short_timeout=True) as cluster:
+            with Recording(cluster) as recording:
+                for server, how in ((SERVER, signal.SIGTERM), (old, signal.SIGKILL), (SERVER, signal.SIGKILL)):
+                    for node in order([cluster.wait_leader(), *cluster.followers()]):
+                        recording.grow(100)
+                        self.replace(node, server, how)
+                recording.grow(100)
+            self.assertEqual(recording.check(), [])
+            cluster.wait_equal()
 
     def test_rolling_upgrade_with_the_leader_first(self):
         self.roll(lambda nodes: nodes)
@@ -133,7 +140,7 @@ class Released(unittest.TestCase):
 
     def join(self, members, joiner):
         """A node of one version joins a cluster of the other version and receives all data."""
-        with Cluster(server=members, short_timeout=True) as cluster:
+        with Cluster(options=HELD, server=members, short_timeout=True) as cluster:
             with cluster.connect() as leader:
                 for number in range(1000):
                     leader.ask("RPUSH", f"list:{number % 10}", number)
@@ -146,10 +153,8 @@ class Released(unittest.TestCase):
             wait_for(lambda: follows(node), "a joined node", 60)
             cluster.wait_equal()
 
-    def test_a_new_node_joins_an_old_cluster(self):
-        for release in RELEASES:
-            self.join(unpack_server(release, self.directory), SERVER)
+    def test_a_new_node_joins_a_cluster_of_the_previous_release(self):
+        self.join(unpack_server(PREVIOUS, self.directory), SERVER)
 
-    def test_an_old_node_joins_a_new_cluster(self):
-        for release in RELEASES:
-            self.join(SERVER, unpack_server(release, self.directory))
+    def test_a_node_of_the_previous_release_joins_while_the_level_is_held(self):
+        self.join(SERVER, unpack_server(PREVIOUS, self.directory))

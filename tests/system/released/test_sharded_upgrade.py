@@ -1,5 +1,5 @@
-"""A sharded cluster of release 0.3.0 or 0.4.0 is upgraded node by node under load, while slots move. No write may be
-lost or doubled, no read may be stale, and no key may expire early.
+"""A sharded cluster of each release is upgraded under load, while slots move. No write may be lost or doubled,
+no read may be stale, and no key may expire early.
 
 REDRAFT_SEED chooses the order of the nodes, and seeds the clients.
 """
@@ -12,7 +12,8 @@ from pathlib import Path
 
 from admin import admin_tool
 from cluster import SERVER, SLOWDOWN, wait_for
-from released.test_released import RELEASES, setUpModule, unpack_server  # noqa: F401
+from released.test_floor import BELOW_FLOOR, restart_as, wait_diagnosed
+from released.test_released import FLOOR, HELD, PREVIOUS, RELEASES, level_of, setUpModule, unpack_server  # noqa: F401
 from shards.routing import Movable, jobs_of
 from shards.sharded import SLOTS, ask, cluster_info
 from shards.workloads import Appender, Bank, Counters, Expirer, ProxiedCounters, Reader
@@ -23,20 +24,12 @@ KEYS, VALUE_BYTES = 3000, 200
 OPTIONS = ("--election-timeout", 1000 * SLOWDOWN, "--slot-migration-rate", 2000, "--leader-spread", "no")
 
 
-def level_of(node):
-    with node.connect() as connection:
-        return int(connection.info("raft")["raft_cluster_level"])
-
-
-class ShardedUpgrade(unittest.TestCase):
-    release = "d6df3cc9"
-
-    def setUp(self):
-        _, self.old_level = RELEASES[self.release]
+class UnderLoad(unittest.TestCase):
+    def begin(self, release, options=()):
         self.rng = random.Random(SEED)
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
-        self.cluster = self.enterContext(Movable(3, 3, OPTIONS, short_timeout=True, proxy=True,
-                                                 server=unpack_server(self.release, directory)))
+        self.cluster = self.enterContext(Movable(3, 3, (*OPTIONS, *options), short_timeout=True, proxy=True,
+                                                 server=unpack_server(release, directory)))
         self.values = {b"cold:%d" % number: (b"%d" % number).ljust(VALUE_BYTES, b".") for number in range(KEYS)}
         self.cluster.call("MSET", *(word for pair in self.values.items() for word in pair))
         settings = [(self.cluster, SEED * 10 + number, 0.02) for number in range(6)]
@@ -88,13 +81,18 @@ class ShardedUpgrade(unittest.TestCase):
             self.assertEqual({job[b"state"] for job in jobs_of(self.cluster.leader(group))}, {b"success"})
             wait_for(lambda: len({ask(node, "DEBUG", "DIGEST") for node in group}) == 1, "equal digests", 60)
 
+
+class Rolling(UnderLoad):
+    def setUp(self):
+        self.begin(PREVIOUS)
+
     def test_the_level_is_finalized_in_the_middle_of_moves(self):
         self.start_moves()
         for node in self.rng.sample(self.cluster.nodes, len(self.cluster.nodes)):
-            self.upgrade(node, "--feature-level-max", self.old_level)
-        self.assertEqual(self.levels(), [self.old_level] * 3)
+            self.upgrade(node, *HELD)
+        self.assertEqual(self.levels(), [FLOOR] * 3)
         admin_tool.ask("upgrade", "finalize", "--yes", "--timeout", 30, at=self.cluster.nodes[0])
-        self.assertGreater(min(self.levels()), self.old_level)
+        self.assertGreater(min(self.levels()), FLOOR)
         self.finish_moves()
         self.assertTrue(admin_tool.ask("upgrade", "status", at=self.cluster.nodes[0])["complete"])
         self.check_data()
@@ -104,46 +102,48 @@ class ShardedUpgrade(unittest.TestCase):
         self.start_moves()
         for node in (*first, others[0][0]):
             self.upgrade(node)
-        wait_for(lambda: level_of(self.cluster.leader(first)) > self.old_level, "new level of one shard")
+        wait_for(lambda: level_of(self.cluster.leader(first)) > FLOOR, "new level of one shard")
         self.finish_moves()
-        self.assertEqual(self.levels().count(self.old_level), 2)
+        self.assertEqual(self.levels().count(FLOOR), 2)
         for node in (*others[0][1:], *others[1]):
             self.upgrade(node)
-        wait_for(lambda: min(self.levels()) > self.old_level, "new level of all shards")
+        wait_for(lambda: min(self.levels()) > FLOOR, "new level of all shards")
         self.check_data()
 
 
-class ShardedUpgradeFromLevel5(ShardedUpgrade):
-    release = "09372d40"
+class BelowTheFloor(UnderLoad):
+    """The nodes are killed during commits across shards and slot moves."""
 
+    def for_each_release(self, upgrade):
+        for release, options in BELOW_FLOOR:
+            if RELEASES[release][1] < 3:  # it has no shards
+                continue
+            with self.subTest(release):
+                self.begin(release, options)
+                self.start_moves()
+                self.await_progress(10)
+                upgrade()
+                self.await_progress()
+                self.assertGreaterEqual(min(self.levels()), FLOOR)
+                self.finish_moves()
+                self.check_data()
+            self.doCleanups()
 
-class ShardedUpgradeFromLevel4(ShardedUpgrade):
-    release = "80f68a09"
+    def test_all_at_once(self):
+        def upgrade():
+            for node in self.rng.sample(self.cluster.nodes, len(self.cluster.nodes)):
+                node.kill()
+            for node in self.cluster.nodes:
+                restart_as(node, SERVER)
+        self.for_each_release(upgrade)
 
-
-class ShardedUpgradeFromLevel3(ShardedUpgrade):
-    release = "78a8cbe9"
-
-
-class MixedSearches(unittest.TestCase):
-    def test_shards_of_both_releases_answer_together(self):
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
-        cluster = self.enterContext(Movable(2, 1, server=unpack_server("78a8cbe9", directory)))
-        old, new = cluster.nodes
-        ask(old, "FT.CREATE", "idx", "SCHEMA", "n", "NUMERIC", "t", "TEXT")
-        for number in range(60):
-            cluster.call("HSET", f"doc:{number}", "n", number, "t", "running")
-        self.assertEqual(new.stop(), 0)
-        new.command = [str(SERVER), *new.command[1:]]
-        new.start()
-        new.wait_ready(60)
-        connection = self.enterContext(new.connect())
-        wait_for(lambda: not connection.call("FT.SEARCH", "idx", "*").is_error, "searches", 60)
-        aggregate = ("FT.AGGREGATE", "idx", "runs", "LOAD", 1, "@n")
-        for node, default_limit in (old, 60), (new, 10):
-            self.assertEqual(ask(node, "FT.SEARCH", "idx", "runs", "LIMIT", 0, 3)[0], 60)
-            total, *rows = ask(node, *aggregate, "SORTBY", 2, "@n", "ASC")
-            self.assertEqual((total, [int(row[1]) for row in rows]), (60, list(range(default_limit))))
-            total, *rows = ask(node, *aggregate, "LIMIT", 0, 3)
-            self.assertEqual((total, [int(row[1]) for row in rows]), (60, [0, 1, 10]))
-        self.assertIn(b"PHONETIC", connection.call(*"FT.CREATE i SCHEMA t TEXT PHONETIC dm:en".split()).value)
+    def test_a_new_shard_stays_apart_from_old_ones(self):
+        def upgrade():
+            first, *others = self.rng.sample(self.cluster.groups, 3)
+            for node in first:
+                restart_as(node, SERVER)
+            wait_diagnosed(self.cluster.leader(first), f"is below feature level {FLOOR}, so its shard must be upgraded")
+            for node in self.rng.sample([*others[0], *others[1]], 6):
+                restart_as(node, SERVER)
+                node.wait_ready(60)
+        self.for_each_release(upgrade)

@@ -1,4 +1,4 @@
-"""A cluster that a released version has made grows into a sharded one, but only after all of its nodes are upgraded."""
+"""A cluster that a released version has made grows into a sharded one, once it is upgraded."""
 
 import tempfile
 import unittest
@@ -6,18 +6,13 @@ from pathlib import Path
 
 from cluster import SERVER, Cluster, wait_for
 from released.content import content, differences
+from released.test_floor import BELOW_FLOOR
 from released.test_released import RELEASES, Stored, setUpModule, unpack_server  # noqa: F401
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info
 
 # A moved key keeps its TTL, so its expiry time changes by a network delay and by the difference between the shards'
 # logical clocks, which has either sign. shards.test_key_state.EqualClocks checks the move without that difference.
 EXPIRY_CHANGE_MS = range(-250, 2000)
-
-
-def upgrade(cluster, node):
-    node.stop()
-    node.command[0] = str(SERVER)
-    cluster.start()
 
 
 def content_of(leader):
@@ -51,13 +46,10 @@ class Growth(unittest.TestCase):
             with (self.subTest(release), Stored(release, unpack_server(release, self.directory)) as old,
                   Sharded(0) as new):
                 joiner, = new.start_group(1, *NO_SLOTS)
-                for node in old.nodes[:2]:
-                    upgrade(old, node)
-                old.hand_over(old.nodes[0])
-                for asked, met in ((joiner, address_of(old.nodes[0])), (old.nodes[0], ("127.0.0.1", joiner.port))):
-                    self.assertEqual(call(asked, "CLUSTER", "MEET", *met), "-ERR Not all nodes know shards yet")
-
-                upgrade(old, old.nodes[2])
+                for node in old.nodes:
+                    node.stop()
+                    node.command[0] = str(SERVER)
+                old.start()
                 before = content_of(old.wait_leader())
                 wait_for(lambda: ask(joiner, "CLUSTER", "MEET", *address_of(old.nodes[2])), "meeting")
                 self.assertEqual(ask(joiner, "CLUSTER", "REBALANCE"), 8192)
@@ -72,12 +64,15 @@ class Growth(unittest.TestCase):
                 node.start()
                 self.assertNotEqual(node.process.wait(60), 0)
 
-    def test_a_released_server_cannot_be_met(self):
-        with (Cluster(1, ("--cluster-enabled", "yes"), server=unpack_server("e6c4ab9", self.directory)) as old,
-              Sharded(0) as new):
-            new.start_group(1, *NO_SLOTS)
-            ask(old.nodes[0], "SET", "key", "value")
-            self.assertRegex(call(new.nodes[0], "CLUSTER", "MEET", "127.0.0.1", old.nodes[0].port), "^-ERR")
-            self.assertEqual(ask(old.nodes[0], "INCR", "counter"), 1)
-            for node in (*old.nodes, *new.nodes):
-                self.assertEqual(cluster_info(node)["cluster_known_nodes"], "1")
+    def test_a_group_below_the_floor_cannot_be_met(self):
+        for release, options in BELOW_FLOOR:
+            server = unpack_server(release, self.directory)
+            with (self.subTest(release), Cluster(1, ("--cluster-enabled", "yes", *options), server=server) as old,
+                  Sharded(0) as new):
+                new.start_group(1, *NO_SLOTS)
+                ask(old.nodes[0], "SET", "key", "value")
+                self.assertEqual(call(new.nodes[0], "CLUSTER", "MEET", "127.0.0.1", old.nodes[0].port),
+                                 "-ERR The feature level of that group is too low. Upgrade it first")
+                self.assertEqual(ask(old.nodes[0], "INCR", "counter"), 1)
+                for node in (*old.nodes, *new.nodes):
+                    self.assertEqual(cluster_info(node)["cluster_known_nodes"], "1")

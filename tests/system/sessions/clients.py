@@ -59,7 +59,7 @@ class Client(threading.Thread):
     def __init__(self, connect, number, depth, user=False, maxmemory=False, loses_watches=False, large=LARGE):
         super().__init__(daemon=True)
         self.rng, self.depth, self.user, self.maxmemory = random.Random(f"{SEED} {number}"), depth, user, maxmemory
-        self.loses_watches = loses_watches  # slots move, or a leader runs an earlier release
+        self.loses_watches = loses_watches  # slots move
         self.large_sizes = large
         self.number, self.model = number, Model(protocol=2 + number % 2)
         self.counters = [b"%d:counter%d" % (number, index) for index in range(3)]

@@ -20,15 +20,12 @@ def peak_bytes(node):
 
 
 class Budget(unittest.TestCase):
-    level = 5
-
     def setUp(self):
-        options = ("--appendfsync", "no", "--feature-level-max", self.level)
+        options = ("--appendfsync", "no")
         self.cluster = self.enterContext(Proxied(3, options, short_timeout="crash" in self.id()))
         self.home = self.cluster.nodes[-1]
         self.leader = other_leader(self.cluster.nodes, self.home)
         self.bystander, = set(self.cluster.nodes) - {self.home, self.leader}
-        wait_for(lambda: raft_info(self.leader)["raft_cluster_level"] == str(self.level), "feature level")
         self.client = self.connect()
 
     def connect(self):
@@ -120,7 +117,3 @@ class Budget(unittest.TestCase):
                 done = True
             for worker in workers:
                 worker.result()
-
-
-class BudgetAtLevel4(Budget):
-    level = 4

@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 
 from cluster import SERVER, Cluster, free_ports, wait_for
-from released.test_released import unpack_server
+from released.test_released import FLOOR, PREVIOUS, unpack_server
 from resp import Closed, Connection
 from sessions.clients import CHANNEL, DEPTHS, SEED, USER, Clients
 from sessions.failures import (KILL, PARTITION, PAUSE, CuttableProxied, fail_leader, leader_of, other_leader, raft_info,
@@ -99,9 +99,9 @@ class Generated(unittest.TestCase):
                 self.survive(clients, cluster, group, home, fault)
                 cluster.wait_agreed()
 
-    def test_old_and_new_proxies_serve_during_an_upgrade_from_the_release_without_links(self):
+    def test_old_and_new_proxies_serve_during_an_upgrade(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
-        cluster, ports = Cluster(server=unpack_server("80f68a09", directory), short_timeout=True), free_ports(3)
+        cluster, ports = Cluster(server=unpack_server(PREVIOUS, directory), short_timeout=True), free_ports(3)
         for node, port in zip(cluster.nodes, ports):
             node.command += ["--proxy-port", str(port)]
         nodes = self.enterContext(cluster).nodes
@@ -109,7 +109,7 @@ class Generated(unittest.TestCase):
             ask(leader_of(nodes), "FLUSHALL")
             others = itertools.cycle(port for other, port in zip(nodes, ports) if other is not node
                                      for _ in ("connection", "feeder"))
-            with Clients(lambda: Connection(next(others)), loses_watches=True) as clients:
+            with Clients(lambda: Connection(next(others))) as clients:
                 transfer(nodes, node)
                 clients.resume()
                 self.assertEqual(node.stop(), 0)
@@ -124,7 +124,7 @@ class Generated(unittest.TestCase):
 
     def test_connections_from_a_rolling_upgrade(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="released-")))
-        cluster = self.enterContext(Cluster(server=unpack_server("78a8cbe9", directory), short_timeout=True))
+        cluster = self.enterContext(Cluster(server=unpack_server(PREVIOUS, directory), short_timeout=True))
         (home, *others), (port,) = cluster.nodes, free_ports(1)
 
         def upgrade(node, *options):
@@ -137,12 +137,12 @@ class Generated(unittest.TestCase):
             return {int(raft_info(node)["raft_cluster_level"]) for node in cluster.nodes}
         upgrade(home, "--proxy-port", str(port))
         other_leader(cluster.nodes, home)
-        with Clients(lambda: Connection(port), loses_watches=True) as clients:
+        with Clients(lambda: Connection(port)) as clients:
             for node in others:
                 clients.advance()
-                self.assertEqual(levels(), {3})
+                self.assertEqual(levels(), {FLOOR})
                 upgrade(node)
-            wait_for(lambda: min(levels()) >= 4, "feature level 4")
+            wait_for(lambda: min(levels()) > FLOOR, "the newest feature level")
             for _ in range(2 * REPEATS):
                 self.survive(clients, cluster, cluster.nodes, home, KILL)
         cluster.wait_equal()

@@ -13,7 +13,6 @@ class WriteInFlight(unittest.TestCase):
         # An isolated leader must stay long enough to accept a write.
         self.cluster = self.enterContext(CuttableProxied([*timeout, *options]))
         self.leader = other_leader(self.cluster.nodes, self.cluster.home)
-        wait_for(lambda: int(raft_info(self.leader)["raft_cluster_level"]) >= 4, "feature level with sessions")
         self.client = self.enterContext(Connection(self.cluster.port))
         self.assertEqual(self.client.ask("INCR", "n"), 1)
 

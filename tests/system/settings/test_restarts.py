@@ -12,7 +12,7 @@ sys.path.append(str(Path(__file__).parent))
 
 from cluster import SERVER, wait_for  # noqa: E402
 from configured import Configured  # noqa: E402
-from released.test_released import LONG, RELEASES, unpack_server  # noqa: E402
+from released.test_released import FLOOR, LONG, RELEASES, unpack_server  # noqa: E402
 
 ALL = "~* &* +@all"
 LOGINS = [("one",), ("two",), ("admin", "root")]
@@ -238,22 +238,21 @@ class Upgrade(Case):
             self.assertEqual((node.admits("one"), node.value("maxmemory")), (True, "0"))
 
     def test_changes_reach_an_old_leader(self):
-        for old in self.servers:
-            cluster = self.cluster(3, server=old)
-            node = cluster.followers()[0]
-            node.command[0] = str(SERVER)
-            self.assert_never_open(cluster, node, "requirepass one")
-            wait_for(lambda: node.ask("CONFIG", "SET", "maxmemory", "1"), "CONFIG SET")
-            cluster.restart(node, "requirepass two", "maxmemory 100mb", "user app on >a +ping")
-            cluster.wait_value("maxmemory", "104857600")
-            wait_for(lambda: all(one.admits("two") and one.admits("app", "a") for one in cluster.nodes), "both logins")
-            cluster.wait_equal()
+        cluster = self.cluster(3, server=self.servers[-1])
+        node = cluster.followers()[0]
+        node.command[0] = str(SERVER)
+        self.assert_never_open(cluster, node, "requirepass one")
+        wait_for(lambda: node.ask("CONFIG", "SET", "maxmemory", "1"), "CONFIG SET")
+        cluster.restart(node, "requirepass two", "maxmemory 100mb", "user app on >a +ping")
+        cluster.wait_value("maxmemory", "104857600")
+        wait_for(lambda: all(one.admits("two") and one.admits("app", "a") for one in cluster.nodes), "both logins")
+        cluster.wait_equal()
 
     def test_feature_level_max_allows_a_downgrade(self):
         manual = (Path(__file__).parents[3] / "docs/operate/upgrade.md").read_text()
         example, = (line.strip() for line in manual.splitlines() if line.startswith("    ") and "feature-level" in line)
-        for old, (_, level) in zip(self.servers, RELEASES.values()):
-            line = example.rstrip("0123456789") + str(level)
+        old = self.servers[-1]
+        for line in example, "#! " + example:  # the second form is from the manual of 0.6.0
             cluster = self.cluster(lines=[line], server=old)
             node, = cluster.nodes
             node.stop()
@@ -261,11 +260,10 @@ class Upgrade(Case):
             cluster.start()
             node.ask("SET", "k", "v")
             with node.connect() as connection:
-                self.assertEqual(connection.info("raft")["raft_cluster_level"], str(level))
-            for text in (node.file.read_text(), node.file.read_text().replace(line, "")):
-                node.file.write_text(text)
-                node.ask("CONFIG", "REWRITE")
-                self.assertEqual([one for one in node.file.read_text().splitlines() if "feature" in one], [line])
+                self.assertEqual(connection.info("raft")["raft_cluster_level"], str(FLOOR))
+            node.ask("CONFIG", "REWRITE")
+            lines = [one for one in node.file.read_text().splitlines() if "feature" in one]
+            self.assertIn(lines, ([line], [example]))
             node.stop()
             node.command[0] = str(old)
             cluster.start()

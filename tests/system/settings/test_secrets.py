@@ -5,6 +5,7 @@ import os
 import random
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -12,6 +13,7 @@ sys.path.append(str(Path(__file__).parent))
 
 from cluster import SERVER, wait_for  # noqa: E402
 from configured import Configured  # noqa: E402
+from released.test_released import unpack_server  # noqa: E402
 from shards.sharded import Sharded  # noqa: E402
 
 SEED = int(os.environ.get("REDRAFT_SEED", 50))
@@ -33,8 +35,8 @@ def files_with(text, nodes, pattern="*"):
 
 
 class Secrets(unittest.TestCase):
-    def cluster(self, size, *lines):
-        return self.enterContext(Configured(size, [ADMIN, *lines], [("admin", "plain-admin")]))
+    def cluster(self, size, *lines, server=SERVER):
+        return self.enterContext(Configured(size, [ADMIN, *lines], [("admin", "plain-admin")], server=server))
 
     def test_generated_commands_leave_no_password(self):
         cluster = self.cluster(3, "requirepass plain-0", "masterauth plain-source", "slowlog-log-slower-than 0",
@@ -102,12 +104,12 @@ class Secrets(unittest.TestCase):
                          [True, False, False])
 
     def test_a_hashed_line_is_the_password_of_a_new_cluster(self):
-        for lines in ([], ["feature-level-max 3"]):
-            node, = self.cluster(1, f"requirepass {hashed('plain-one')}", *lines).nodes
-            self.assertEqual([node.admits("plain-one"), node.admits(hashed("plain-one"))], [True, False])
+        node, = self.cluster(1, f"requirepass {hashed('plain-one')}").nodes
+        self.assertEqual([node.admits("plain-one"), node.admits(hashed("plain-one"))], [True, False])
 
-    def test_a_stored_password_leaves_the_state_at_level_4(self):
-        cluster = self.cluster(1, "requirepass plain-one", "feature-level-max 3")
+    def test_a_stored_password_leaves_the_state_after_an_upgrade(self):
+        old = unpack_server("78a8cbe9", Path(self.enterContext(tempfile.TemporaryDirectory())))
+        cluster = self.cluster(1, "requirepass plain-one", server=old)
         node, = cluster.nodes
         node.ask("CONFIG", "SET", "requirepass", "plain-two")
         node.ask("ACL", "SETUSER", "default", ">plain-three")
@@ -115,8 +117,10 @@ class Secrets(unittest.TestCase):
         def snapshot_has_password():
             node.ask("SAVE")
             return b"plain-" in max(node.directory.rglob("*.rsnap")).read_bytes()
-        self.assertTrue(snapshot_has_password(), "nodes of earlier releases need it")
-        node.ask("CONFIG", "SET", "feature-level-max", 0)
+        self.assertTrue(snapshot_has_password(), "release 0.3.0 stores it")
+        node.stop()
+        node.command[0] = str(SERVER)
+        cluster.start()
         wait_for(lambda: not snapshot_has_password(), "a snapshot without the password", step=0.2)
         node.stop()
         cluster.start()

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import Process, free_ports, wait_for
 from http_port import get
 from resp import Connection, command
-from shards.routing import Movable, new_id, pipeline, transaction
+from shards.routing import Movable, pipeline, transaction
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id
 from shards.test_backup import WithTools, address
 
@@ -309,7 +309,7 @@ class WaitingRequests(unittest.TestCase):
 class Forgeries(unittest.TestCase):
     REQUESTS = [("LOCAL",), ("REMOTE",), ("LOCAL", 0, 0, 0), ("LOCAL", 2 ** 49, 0, 0), ("VIEW",),
                 ("LOCAL", "WATCH"), ("MISMATCH", "a", "b", "c"), ("RESUME",), ("RESENDS", 1, 1), ("MISSED", 1),
-                ("WATCHED", 1, 1), ("ADDRESS", "192.0.2.1:1", "192.0.2.2:2"), ("SHARED",), ("FOR", "12345678"),
+                ("WATCHED", 1, 1), ("ADDRESS", "192.0.2.1:1", "192.0.2.2:2"),
                 ("SESSION", 1, 0, 0, 0), ("SEEN", 9, 9), ("OUTCOME", 1, 1, 0), ("END",)]
 
     def test_no_client_can_send_the_requests_of_the_proxy(self):
@@ -319,10 +319,9 @@ class Forgeries(unittest.TestCase):
                     cluster.call("SET", cluster.new_key(position), 1)
                 node = cluster.nodes[0]
                 for port, size in (node.port, 1), (node.proxy_port, shards):
-                    forged = [("CLIENT", "PROXIED", *words) for words in self.REQUESTS]
-                    for words in *forged, ("CLIENT", "ONCE", new_id().replace("-", "-\x01proxy:")):
+                    for words in self.REQUESTS:
                         with Connection(port) as client:
-                            self.assertTrue(client.call(*words).is_error, (port, words))
+                            self.assertTrue(client.call("CLIENT", "PROXIED", *words).is_error, (port, words))
                             client.call("PING")
                             self.assertEqual(client.ask("DBSIZE"), size)
 
@@ -340,7 +339,7 @@ class Forgeries(unittest.TestCase):
             claim = "nonce" + f" 0:0:{'1' * 40}" * 2
             text = f"proxy {challenge} {claim}".encode()
             signature = hmac.new(b"redraft proxy port " + secret, text, hashlib.sha256).hexdigest()
-            return client.call("CLIENT", "PROXIED", "LOCAL", "PROOF", claim, signature).value
+            return client.call("CLIENT", "PROXIED", "LOCAL", "LINK", "name", "PROOF", claim, signature).value
 
         with Sharded(1, options=SECRET) as cluster, cluster.nodes[0].connect() as client:
             for secret, error in (b"guessed", b"WRONGNODE secret"), (b"of-the-nodes", b"WRONGNODE group"):

@@ -5,7 +5,6 @@ import subprocess
 import unittest
 
 from cluster import PEER_PORT_OFFSET, SERVER, wait_for
-from released.test_released import unpack_server
 from resp import Connection
 from shards.sharded import NO_SLOTS, Sharded, ask, call, cluster_info, listed, node_id, redis_cli
 from sync_gate import SyncGate
@@ -56,7 +55,6 @@ class Meeting(unittest.TestCase):
             (first,), (second,) = cluster.start_group(), cluster.start_group()
             (part,) = cluster.start_group(1, *NO_SLOTS)
             (stranger,) = cluster.start_group(1, *NO_SLOTS, "--cluster-secret", "other")
-            (held,) = cluster.start_group(1, "--feature-level-max", "2")
             (plain,) = cluster.start_group(1, "--cluster-enabled", "no")
             self.assertEqual(meet(first, second), "-ERR Slot 0 is already busy")
             ask(part, "CLUSTER", "ADDSLOTS", 7, 9)
@@ -65,8 +63,6 @@ class Meeting(unittest.TestCase):
                 ask(node, "SET", "k", "v")
             self.assertEqual(meet(first, second), "-ERR Both sides have keys or other shards")
             self.assertIn("different cluster-secret", meet(first, stranger))
-            self.assertEqual(meet(part, held), "-ERR Not all nodes know shards yet")
-            self.assertEqual(meet(held, part), "-ERR Not all nodes know shards yet")
             self.assertIn("cluster-enabled no", meet(part, plain))
             self.assertEqual(call(first, "CLUSTER", "INFO"), "-ERR This instance has cluster support disabled")
             self.assertEqual(list(listed(part)), [part.port])
@@ -86,14 +82,6 @@ class Meeting(unittest.TestCase):
             (node,) = cluster.start_group(1, *NO_SLOTS, "--peer-port", taken.getsockname()[1])
             self.assertRegex(meet(node, cluster.nodes[0]), "^-ERR ")
             self.assertEqual(call(node, "PING"), b"PONG")
-
-    def test_an_older_release_is_not_met(self):
-        with Sharded(1) as cluster:
-            (new,) = cluster.nodes
-            (old,) = cluster.start_group(1, server=unpack_server("e6c4ab9", cluster.directory))
-            self.assertEqual(meet(new, old), "-ERR Not all nodes know shards yet")
-            self.assertIn("belongs to cluster", meet(old, new))
-            self.assertEqual(list(listed(new)), [new.port])
 
     def test_a_large_catalog_crosses_encrypted_links(self):
         with Sharded(0) as cluster:

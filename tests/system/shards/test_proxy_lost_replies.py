@@ -26,7 +26,6 @@ from tls.certificates import Authority, SecureConnection
 MEGABYTE = 1 << 20
 INCREMENT = "return redis.call('INCR', KEYS[#KEYS])"
 INCREMENT_IF_SET = "if not redis.call('GET', KEYS[1]) then return redis.error_reply('ERR unset') end " + INCREMENT
-NO_EFFECT = b"-ERR The command had no effect, and its reply was lost with the connection to the leader\r\n"
 
 
 class Relay(socketserver.ThreadingTCPServer):
@@ -324,13 +323,6 @@ class FailedWrites(LostReplies):
     """A request that has failed must not run after the later writes. The leader defers those, because the proxy cannot
     confirm the error, and the next leader gets all of them again."""
 
-    REFUSED_TRANSACTION = (b"-OOM ", b"-EXECABORT ")
-    DEFERS = True
-
-    def lost(self, error):
-        """Returns the beginning of the reply to a request whose error was dropped."""
-        return error
-
     def setUp(self):
         super().setUp()
         self.keys, self.foreign_key = [self.cluster.new_key(1) for _ in range(4)], self.cluster.new_key(0)
@@ -349,7 +341,7 @@ class FailedWrites(LostReplies):
         deferrals = self.deferrals()
         for client, commands in zip(clients, pipelines):
             client.send_raw(b"".join(command(*words) for words in commands))
-        if self.DEFERS and not error_is_stored:
+        if not error_is_stored:
             wait_for(lambda: self.deferrals() >= deferrals + len(clients), "deferred writes")
             self.assertFalse(later_writes_have_run())
         else:
@@ -383,7 +375,7 @@ class FailedWrites(LostReplies):
                                     lambda: ask(self.leader, "EXISTS", *keys) == len(keys), error_is_stored)
         self.leader.kill()
         for client, key, (_, replies) in zip(clients, keys, later):
-            self.expect(client, [1, self.lost(b"-ERR unset"), *replies])
+            self.expect(client, [1, b"-ERR unset", *replies])
             self.assertEqual(client.ask("EVAL", script, 2, key, b"{%s}n" % key), 2)
 
     def test_a_write_that_maxmemory_refused_runs_only_if_no_later_write_has(self):
@@ -399,8 +391,8 @@ class FailedWrites(LostReplies):
         client.send_raw(command("LPOP", last) * 2)
         wait_for(lambda: "requests" in self.relay.dropped, "lost requests")
         self.leader.kill()
-        refused = self.lost(b"-OOM ")
-        self.expect(client, [refused, b"OK", *self.REFUSED_TRANSACTION, refused, 1, b"1", b"2"])
+        refused = b"-OOM "
+        self.expect(client, [refused, b"OK", refused, b"-EXECABORT ", refused, 1, b"1", b"2"])
         self.assertIsNone(client.ask("GET", key))
 
     def test_a_denied_write_does_not_run_out_of_order_at_another_shard(self):
@@ -414,22 +406,8 @@ class FailedWrites(LostReplies):
             ask(self.leader, "CLUSTER", "SETSLOT", slot_of(key), "NODE", self.cluster.name(0))
             wait_for(lambda: isinstance(call(self.proxy, "EXISTS", key), int), "slot move")
         self.leader.kill()
-        self.expect(client, [1, 1 if self.DEFERS else NO_EFFECT, 1])
-        self.assertEqual(client.ask("GET", denied), b"1" if self.DEFERS else None)
-
-
-class FailedWritesAtLevelThree(FailedWrites):
-    """The proxy sends ids instead of beginning a session. A request that has failed stores no id, and no reply."""
-
-    REFUSED_TRANSACTION = (b"QUEUED", NO_EFFECT)
-    DEFERS = False
-
-    @classmethod
-    def options(cls):
-        return ("--feature-level-max", 3)
-
-    def lost(self, error):
-        return NO_EFFECT
+        self.expect(client, [1, 1, 1])
+        self.assertEqual(client.ask("GET", denied), b"1")
 
 
 class Encrypted(LostReplies):

@@ -5,7 +5,6 @@ stall.c stalls the loop where the server cannot yield. All nodes have the defaul
 
 import contextlib
 import os
-import platform
 import signal
 import tempfile
 import time
@@ -13,7 +12,6 @@ import unittest
 from pathlib import Path
 
 from cluster import BUILD, SANITIZED, Cluster, wait_for
-from released.test_released import unpack_server
 from tls.certificates import Authority
 
 STALL_S = 2.5  # an election timer runs for at most two seconds, and so does check-quorum
@@ -84,17 +82,6 @@ class Stalls(unittest.TestCase):
         with self.cluster(*authority.server_options(), "--tls-cluster", "yes", "--cluster-secret", "ours",
                           "--read-mode", "lease") as cluster:
             self.assert_leader_stays(cluster, [cluster.wait_leader()])
-
-    @unittest.skipUnless(platform.machine() == "x86_64", "the released servers are for x86-64")
-    def test_the_first_release_accepts_keepalives(self):
-        cluster, released = self.cluster(), str(unpack_server("76a1af7", self.directory))
-        for node in cluster.nodes[1:]:
-            node.command = [released, *node.command[1:node.command.index("--enable-debug-command")], "--node-id",
-                            str(cluster.nodes.index(node) + 1), "--initial-cluster", cluster.members]
-        with cluster:
-            self.assert_leader_stays(cluster, [cluster.hand_over(cluster.nodes[0])])
-            for node in cluster.nodes:
-                self.assertNotIn("sent a", node.log.read_text())
 
     @unittest.skipIf(SANITIZED, "the sanitizers' allocator does not ask for huge pages")
     def test_a_large_value_with_slow_page_faults(self):
