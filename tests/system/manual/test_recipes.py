@@ -467,7 +467,7 @@ class Recipes(unittest.TestCase):
         for name in ("redraft-report.txt", "tls/node.crt"):
             self.assertTrue((self.follower.configuration.parent / name).exists())
 
-    @runs("upgrade.md", "#! feature-level-max", "upgrade status", "upgrade finalize")
+    @runs("upgrade.md", "feature-level-max 6", "upgrade status", "upgrade finalize")
     def test_holding_the_feature_level(self, line, status, finalize):
         machine, original = self.follower, self.follower.configuration.read_text()
         with machine.connect() as node:
