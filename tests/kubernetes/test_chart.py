@@ -6,7 +6,7 @@ import time
 
 from release import Release, Writes, eventually, recipe
 
-PREVIOUS = "d6df3cc9"
+OLD_CHART = "78a8cbe9"  # release 0.3.0, which bootstraps without redraft-admin
 FIRST = ["redraft-1", "redraft-2", "redraft-3"]
 SECOND = ["redraft-shard2-1", "redraft-shard2-2", "redraft-shard2-3"]
 UPGRADE = "helm upgrade redraft packaging/helm --reuse-values"
@@ -15,7 +15,7 @@ IMAGE = {"repository": "localhost/redraft", "tag": "new"}
 
 class GoodDays(Release):
     def test_an_upgrade_from_0_6_0_keeps_all_writes_and_ends_bootstrapping(self):
-        self.sh(f"git archive {PREVIOUS} packaging/helm docs/operate/monitoring | tar -x -C {self.directory}")
+        self.sh(f"git archive {OLD_CHART} packaging/helm docs/operate/monitoring | tar -x -C {self.directory}")
         values = self.values(shards=2, image={**IMAGE, "tag": "0.6.0"}, backup={"enabled": True})
         # The image of 0.6.0 has only the server here, so the hook that divides the slots cannot run.
         self.sh(f"helm install redraft {self.directory}/packaging/helm {values} --no-hooks")
