@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/plain_text.h"
+
 namespace redraft::replica {
 namespace {
 
@@ -19,7 +21,8 @@ std::string to_text(const PeerAddress& address) {
 void LinkErrors::refused(const PeerLink& link, const std::string& reason, bool joining, bool has_cluster) {
   const std::uint64_t node = link.peer.node.value != 0 ? link.peer.node.value : link.dialled_node;
   const bool contact = node >= kContactBase;
-  const std::string name = node == 0 || contact ? std::string("the peer") : "node " + std::to_string(node);
+  const std::string unnamed = link.proven ? "the node at " + plain_text(link.peer.address) : "the peer";
+  const std::string name = node == 0 || contact ? unnamed : "node " + std::to_string(node);
   if (logged_refusals_.size() > kLoggedRefusalsMax) logged_refusals_.clear();
   const bool is_new = logged_refusals_.insert(name + " " + reason).second;
   // The leader dials a joining node as soon as it has added it, which is before that node learns its id.

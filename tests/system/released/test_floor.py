@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 from admin import admin_tool
-from cluster import SERVER, Cluster, Process, StandaloneProxy, free_ports, wait_for
+from cluster import PEER_PORT_OFFSET, SERVER, Cluster, Process, StandaloneProxy, free_ports, wait_for
 from recorder import Recording
 from released.test_released import (FLOOR, OLDER, PREVIOUS, RELEASES, follows, level_of, setUpModule,  # noqa: F401
                                     unpack_server)
@@ -87,8 +87,10 @@ class Floor(unittest.TestCase):
                                                    "--dir", directory, "--join", f"127.0.0.1:{leader.port}"])
                 joiner.start()
                 self.addCleanup(joiner.kill)
-                for node in leader, joiner:
-                    wait_logged(node, f"its release has feature level {level}, and level {newest} is required")
+                reason = f"must be upgraded: its release has feature level {level}, and level {newest} is required"
+                wait_logged(leader, f"the node at 127.0.0.1:{port}@{port + PEER_PORT_OFFSET} {reason}")
+                if level > 1:  # 0.1.0 logs no refusal
+                    wait_logged(joiner, reason)
                 client.ask("INCR", "n")
                 self.assertEqual((level_of(leader), client.info("raft")["raft_nodes"]), (newest, "1"))
                 self.assertEqual(joiner.stop(), 0)
