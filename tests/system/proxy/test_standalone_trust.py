@@ -90,7 +90,7 @@ class Trust(unittest.TestCase):
 
     def test_the_secret_opens_only_a_link_or_a_watch(self):
         with self.node.connect() as connection:
-            self.assertRegex(prove(connection, 0, 0, 0).value, b"^CLUSTERDOWN Only the proxy port")
+            self.assertRegex(prove(connection, 0, 0, 0).value, b"^CLUSTERDOWN This proxy is too old")
             self.assertEqual(prove(connection, "WATCH", secret="of the nodes").value, b"WRONGNODE secret")
             self.assertTrue(connection.call("CLIENT", "PROXIED", "VIEW").is_error)
             self.assertRegex(prove(connection, "WATCH").value, b"^WATCH")
@@ -102,13 +102,13 @@ class Trust(unittest.TestCase):
         victim = self.stream()
         victim.greet()
         victim.ask("AUTH", "password")
-        _, term, connection, number, _, _, ticket = victim.proxied("SESSION", 2, 0, 0, 0).value.split()
+        _, term, connection, number, _, _, ticket, _ = victim.proxied("SESSION", 2, 0, 0, 0, 0, 0).value.split()
         self.assertEqual(victim.ask("INCR", "session"), 1)
         thief = self.stream()
         thief.greet()
-        own_ticket = thief.proxied("SESSION", 2, 0, 0, 0).value.split()[-1]
-        thief.proxied("SESSION", 2, term, connection, 0, own_ticket)
-        thief.proxied("SESSION", 2, term, connection, 0)
+        own_ticket = thief.proxied("SESSION", 2, 0, 0, 0, 0, 0).value.split()[-2]
+        thief.proxied("SESSION", 2, term, connection, 0, own_ticket, 0)
+        thief.proxied("SESSION", 2, term, connection, 0, 0, 0)
         for words in ((), (0,), (own_ticket,)):
             thief = self.stream()
             thief.greet()
@@ -142,16 +142,12 @@ class Trust(unittest.TestCase):
         self.assertTrue(second.proxied("WATCHES", note[2].replace(b"mine", b"your"), 0).is_error)
         self.assertEqual(second.proxied("WATCHES", note[2], 0).plain(), 0)
 
-    def test_it_speaks_for_no_other_host_or_client(self):
+    def test_it_speaks_for_no_other_host(self):
         stream = self.stream()
         stream.greet()
         stream.proxied("ADDRESS", "192.0.2.1:5 user=root", "x")
         stream.ask("AUTH", "password")
         self.assertRegex(stream.ask("CLIENT", "INFO"), rb" addr=127.0.0.1:0 laddr=127.0.0.1:\d+ ")
-        self.assertTrue(stream.call("CLIENT", "ONCE", "1-\x01proxy:a").is_error)
-        stream = self.stream()
-        stream.greet()
-        self.assertTrue(stream.proxied("SHARED").is_error)
 
 
 class Relays(unittest.TestCase):

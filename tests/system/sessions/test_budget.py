@@ -57,12 +57,13 @@ class Budget(unittest.TestCase):
         self.assert_bounded(commands, [reply for n in range(200)
                                        for reply in (b"OK", b"QUEUED", b"QUEUED", [b"x" * MB, n + 1])])
 
-    def test_expensive_reads_are_not_logged(self):
+    def test_expensive_reads_are_logged_ever_more_rarely(self):
+        """The nodes abandon each logged attempt, and the proxy then sends 1, 4 and 16 of these reads unlogged."""
         self.client.ask("SADD", "members-of-a-large-set", *range(20_000))
         for n in range(20):
             replies = pipeline(self.client, [("SINTERCARD", 1, "members-of-a-large-set"), ("INCR", "n")])
             self.assertEqual([plain(reply) for reply in replies], [20_000, n + 1])
-        self.assertEqual(self.log_of_leader().count(b"members-of-a-large-set"), 1)
+        self.assertLessEqual(self.log_of_leader().count(b"members-of-a-large-set"), 1 + 3)
 
     def test_replies_from_the_state_of_the_leader_are_not_logged(self):
         ask(self.leader, "CONFIG", "SET", "masterauth", "a-secret-of-the-source")
