@@ -132,7 +132,7 @@ class Multiplexer::Stream final : public ByteStream {
   [[nodiscard]] std::uint64_t link_heard_ms() const override { return link_ != nullptr ? link_->heard_ms_ : heard_ms_; }
   [[nodiscard]] bool waits_for_link() const override { return unsent() > 0 && credit_ > 0; }
   void report_queued() override {
-    if (link_ != nullptr && link_->extends_frames_) append_header(link_->output_, FrameKind::kQueued, id_);
+    if (link_ != nullptr) append_header(link_->output_, FrameKind::kQueued, id_);
   }
   void note_queued() { was_queued_ = true; }
   [[nodiscard]] bool take_queued() override { return std::exchange(was_queued_, false); }
@@ -350,8 +350,7 @@ void Multiplexer::note_need(bool is_needed) {
   unneeded_ticks_ = is_needed ? 0 : std::min(unneeded_ticks_ + 1, kTicksBeforePause);
   if (paused_ == (unneeded_ticks_ == kTicksBeforePause)) return;
   const std::size_t pause_units = std::min<std::uint64_t>(paused_ms_ / kPauseUnit_ms + 1, kFrameSizeMax);
-  append_header(output_, paused_ ? FrameKind::kResume : FrameKind::kPause, 0,
-                paused_ && extends_frames_ ? pause_units : 0);
+  append_header(output_, paused_ ? FrameKind::kResume : FrameKind::kPause, 0, paused_ ? pause_units : 0);
   set_paused(!paused_);
 }
 

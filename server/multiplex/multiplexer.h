@@ -48,11 +48,8 @@ class Multiplexer final : private ByteStream::Owner {
   // The proxy calls this ten times a second. Both ends pause their heartbeats, and ignore silence, once no client has
   // depended on the link for a second. Any data resumes them.
   void note_need(bool is_needed);
-  // Makes the proxy say how long each pause has lasted and which streams are queued, and allows marks. A node of
-  // release 0.5.0 accepts none of these.
-  void extend_frames() { extends_frames_ = true; }
   // Sets the mark for the streams that want one. 0 means none.
-  void set_mark(std::uint64_t mark) { mark_ = extends_frames_ ? mark : 0; }
+  void set_mark(std::uint64_t mark) { mark_ = mark; }
   // Returns true if a stream has sent the mark since the last call.
   [[nodiscard]] bool take_marked() { return std::exchange(has_marked_, false); }
   // Limits the credit of all streams together beyond kFirstCredit each, because a paused stream buffers its credit.
@@ -107,7 +104,6 @@ class Multiplexer final : private ByteStream::Owner {
   std::uint64_t silence_max_ms_ = 0;
   std::uint64_t paused_ms_ = 0;
   std::uint32_t unneeded_ticks_ = 0;
-  bool extends_frames_ = false;
   bool paused_ = false;
 };
 

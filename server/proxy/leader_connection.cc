@@ -100,12 +100,6 @@ void LeaderConnection::follow_leader() {
   if (!proxied_.wants_another() || leader_ == nullptr) return;
   leader_.reset();
   dial_.finish();
-  if (const std::optional<LinkProof>& proof = proxied_.handshake().proof(); proof && !proof->mismatch().empty()) {
-    upstream_.links.credentials().note_mismatch(*proof, dial_.address());
-    return note_failure({.reason = "it " + std::string(proof->mismatch()),
-                         .kind = Link::Failure::Kind::kRefused,
-                         .mismatch = proof->mismatch()});
-  }
   // The leader may be well, as after a pause of this process, which may be paused again before its next tick.
   if (has_lost_link && upstream_.is_standalone() && proxied_.leader().empty() && is_attempt_due()) return try_again();
   // If the node refused the client without naming a leader, `advance` tries again a little later.
@@ -180,17 +174,17 @@ void LeaderConnection::try_again() {
   connect("");
 }
 
-void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) {
+void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> stream) {
   ensure(leader_ == nullptr, "a client has one stream to a shard at a time");
   leader_ = std::move(stream);
   leader_->set_owner(*this);
   upstream_.has_served = true;
   end_.reset();
-  if (!proof && dial_.address() == failed_address_) failure_ = {};
+  if (dial_.address() == failed_address_) failure_ = {};
   trusted_ms_ = upstream_.host.now_ms();
   proxied_.set_time(trusted_ms_);
   proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
-  proxied_.connected(std::move(proof));
+  proxied_.connected();
   client_.schedule();
 }
 

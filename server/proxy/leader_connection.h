@@ -62,7 +62,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   void on_end(multiplex::End end) override;
   void on_written() override { client_.schedule(); }
   [[nodiscard]] bool is_idle() const override { return proxied_.is_idle(); }
-  void on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) override;
+  void on_connected(std::unique_ptr<multiplex::ByteStream> stream) override;
   void on_failure(const Link::Failure& failure) override;
 
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;

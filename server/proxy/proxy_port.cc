@@ -22,7 +22,7 @@
 namespace redraft::proxy {
 namespace {
 
-// The client's socket. The other half is for the main port, and for connections to a leader of an older release.
+// The client's socket. The other half is for the main port and the links.
 constexpr std::uint64_t kDescriptorsPerClient = 2;
 
 // Returns the addresses of a TCP connection, or nothing if the client has already reset it.

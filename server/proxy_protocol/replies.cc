@@ -4,8 +4,7 @@ namespace redraft::protocol {
 namespace {
 
 constexpr std::size_t kViewElements = 11;
-constexpr std::size_t kViewElementsWithRelays = 10;  // of release 0.6.0
-constexpr std::size_t kViewElementsMin = 6;          // of release 0.5.0
+constexpr std::size_t kViewElementsMin = 10;  // of release 0.6.0
 
 std::string routes_to_line(const Routes& routes) {
   return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard",
@@ -70,7 +69,6 @@ std::optional<View> View::parse(const resp::Reply& reply) {
   view.election_timeout_ms = static_cast<std::uint64_t>(parts[3].integer);
   view.is_home = parts[4].integer != 0;
   view.home_nodes = parts[5].text;
-  if (parts.size() < kViewElementsWithRelays) return view;
   view.live_members = parts[6].text;
   view.confirms_marks = parts[7].integer != 0;
   view.leader_round_trip_us = static_cast<std::uint64_t>(parts[8].integer);

@@ -26,7 +26,7 @@ struct Challenge {
   static constexpr std::string_view kLinks = "LINK";
   std::string_view challenge;
   std::string_view offer = kLinks;  // empty from release 0.4.0
-  bool has_extended_frames = true;  // see Multiplexer::extend_frames
+  bool has_extended_frames = true;  // a proxy refuses a node that lacks this field or the offer
   static auto fields(auto& self) { return std::tie(self.challenge, self.offer, self.has_extended_frames); }
 };
 
@@ -133,9 +133,9 @@ struct View {
   std::uint64_t election_timeout_ms = 0;
   bool is_home = false;    // the node is a member of the home shard, or of a cluster without shards
   std::string home_nodes;  // separated by spaces; a node of another shard names only the leader
-  // The members of the node's group that it reaches, and the node itself, separated by spaces. Release 0.5.0 has none.
+  // The members of the node's group that it reaches, and the node itself, separated by spaces.
   std::string live_members;
-  // The node accepts ConfirmMark, and as a follower it would be a quorum with its leader. False for release 0.5.0.
+  // The node accepts ConfirmMark, and as a follower it would be a quorum with its leader.
   bool confirms_marks = false;
   std::uint64_t leader_round_trip_us = 0;  // from the node; 0 if it leads, or does not know
   bool relays = false;                     // the node accepts OpenRelay

@@ -80,7 +80,6 @@ class MultiplexerTest : public ::testing::Test {
 };
 
 TEST_F(MultiplexerTest, AMarkFollowsTheDataOfTheStreamsThatWantItHoweverTheInputIsCut) {
-  proxy_->extend_frames();
   User& reader = open();
   User& writer = open();
   reader.stream->want_marks(true);
@@ -100,7 +99,6 @@ TEST_F(MultiplexerTest, AMarkFollowsTheDataOfTheStreamsThatWantItHoweverTheInput
 }
 
 TEST_F(MultiplexerTest, DataThatWaitsForCreditGetsTheMarkOfTheTimeWhenItIsSent) {
-  proxy_->extend_frames();
   proxy_->set_mark(1);
   User& reader = open();
   reader.stream->want_marks(true);
@@ -109,16 +107,6 @@ TEST_F(MultiplexerTest, DataThatWaitsForCreditGetsTheMarkOfTheTimeWhenItIsSent) 
   proxy_->set_mark(2);
   settle();
   EXPECT_TRUE(served_[0].received.ends_with(".<1>late<2>"));
-}
-
-TEST_F(MultiplexerTest, AnOlderNodeGetsNoMark) {
-  proxy_->set_mark(1);
-  User& reader = open();
-  reader.stream->want_marks(true);
-  reader.send("r");
-  settle();
-  EXPECT_EQ(served_[0].received, "r");
-  EXPECT_FALSE(proxy_->take_marked());
 }
 
 TEST_F(MultiplexerTest, AMarkFromTheNodeEndsTheLink) {
@@ -209,16 +197,15 @@ TEST_F(MultiplexerTest, OnlyAStreamThatIsReadWaitsForABusyLink) {
   EXPECT_FALSE(clients_[25].stream->waits_for_link());
 }
 
-TEST_F(MultiplexerTest, OnlyANodeThatAcceptsItLearnsThatAStreamIsQueued) {
+TEST_F(MultiplexerTest, TheNodeLearnsOnceThatAStreamIsQueued) {
   open();
-  for (const bool accepts : {false, true}) {
-    if (accepts) proxy_->extend_frames();
-    clients_[0].stream->report_queued();
-    transfer();
-    EXPECT_EQ(served_[0].stream->take_queued(), accepts);
-    EXPECT_FALSE(served_[0].stream->take_queued());
-    EXPECT_FALSE(served_[0].end);
-  }
+  transfer();
+  EXPECT_FALSE(served_[0].stream->take_queued());
+  clients_[0].stream->report_queued();
+  transfer();
+  EXPECT_TRUE(served_[0].stream->take_queued());
+  EXPECT_FALSE(served_[0].stream->take_queued());
+  EXPECT_FALSE(served_[0].end);
 }
 
 TEST_F(MultiplexerTest, AShortWriteOvertakesTheLongOnesOfOtherStreams) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/proxy_protocol/refusals.h"
+#include "server/proxy_protocol/requests.h"
 
 namespace redraft::proxy {
 namespace {
@@ -13,21 +14,15 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 
 }  // namespace
 
-std::string Handshake::begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof) {
+std::string Handshake::begin(std::optional<InterruptedWait> wait) {
   pending_ = true;
   dialect_ = {.has_client_once = dialect_.has_client_once, .sends_notes = dialect_.sends_notes};
   wait_ = wait;
-  proof_ = std::move(proof);
-  return proof_ ? LinkProof::challenge_request(origin_.local) : full_request();
-}
-
-std::string Handshake::full_request() const {
-  const InterruptedWait wait = wait_.value_or(InterruptedWait{});
-  protocol::AttachClient client{.client_id = client_id_, .waited_ms = wait.waited_ms, .rank = wait.rank};
+  if (!wait) wait.emplace();
+  protocol::AttachClient client{.client_id = client_id_, .waited_ms = wait->waited_ms, .rank = wait->rank};
   if (origin_.by_tls || ticket_ != 0) client.uses_tls = origin_.by_tls;
   if (ticket_ != 0) client.ticket = ticket_;
-  const protocol::Handshake handshake{origin_.local, client};
-  return proof_ ? proof_->encode(handshake) : protocol::encode(handshake);
+  return protocol::encode(protocol::Handshake{origin_.local, client});
 }
 
 std::string Handshake::address_request() const {
@@ -35,27 +30,11 @@ std::string Handshake::address_request() const {
 }
 
 Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionState& state, bool still_waits) {
-  using Verdict = LinkProof::Verdict;
-  const bool is_challenge = proof_ && proof_->awaits_challenge();
-  const Verdict verdict = !proof_        ? Verdict::kPassed
-                          : is_challenge ? proof_->on_challenge_reply(reply)
-                                         : proof_->on_handshake_reply(reply);
-  // The node has been upgraded since the proxy asked it for a link.
-  if (is_challenge && proof_->offers_link()) {
-    pending_ = false;
-    return Outcome::kTryAnother;
-  }
-  if (verdict == Verdict::kPassed && (is_challenge || legacy::needs_basic_handshake(reply))) {
-    next_request_ =
-        is_challenge ? full_request() : protocol::encode(protocol::Handshake{origin_.local, protocol::AttachBasic{}});
-    return Outcome::kSendNext;
-  }
   pending_ = false;
   const protocol::Refusal refusal = protocol::refusal_in(reply);
   const bool is_down = refusal == protocol::Refusal::kClusterDown;
   down_reason_ =
       is_down && protocol::explanation_in(reply) != protocol::kNoLeaderKnown ? protocol::explanation_in(reply) : "";
-  if (verdict == Verdict::kMismatch) return Outcome::kTryAnother;
   const bool id_conflict = refusal == protocol::Refusal::kIdTaken;
   if (id_conflict && ++id_conflicts_ > kIdConflictsMax) return Outcome::kStateLost;
   // The handshake announced an interrupted blocking command. If that command has been answered since, reconnect, or the
@@ -63,7 +42,7 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   const bool outdated = wait_ && !still_waits;
   const bool is_redirect = is_down || refusal == protocol::Refusal::kMoved;
   if (is_redirect || refusal == protocol::Refusal::kLoading || id_conflict || outdated) return Outcome::kTryAnother;
-  if (reply.front() == '-' && !legacy::lacks_handshake(reply)) return Outcome::kRejected;
+  if (reply.front() == '-') return Outcome::kRejected;
   return accept(reply, state);
 }
 
@@ -81,7 +60,7 @@ Handshake::Outcome Handshake::accept(std::string_view reply, const ConnectionSta
   if (!state.can_rebuild() || (!kept_id && state.knows_its_id())) return Outcome::kStateLost;
   if (!dialect_.sends_notes) return Outcome::kAccepted;
   client_id_ = attached.client_id;
-  ticket_ = proof_ ? 0 : resp::parse_uint64(attached.credential.value_or("")).value_or(0);
+  ticket_ = resp::parse_uint64(attached.credential.value_or("")).value_or(0);
   // As in Redis, a client that connected while no password was required must stay authenticated when one is set.
   // If its leaders gave out no tickets for that, the client is closed.
   const bool is_let_in = attached.authenticated || (state.has_login_ticket() && !state.logged_in());

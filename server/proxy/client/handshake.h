@@ -8,7 +8,6 @@
 
 #include "server/proxy/client/connection_state.h"
 #include "server/proxy/legacy/dialect.h"
-#include "server/proxy/link/link_proof.h"
 
 namespace redraft::proxy {
 
@@ -32,7 +31,6 @@ class Handshake {
   };
   enum class Outcome : std::uint8_t {
     kAccepted,
-    kSendNext,    // the handshake continues with `next_request`
     kTryAnother,  // the node is not the leader, or not ready for this client yet
     kRejected,    // the client gets the node's error and is closed
     kDismissed,   // the leader has closed the client's previous stream on purpose
@@ -41,9 +39,8 @@ class Handshake {
 
   explicit Handshake(ClientOrigin origin) : origin_(std::move(origin)) {}
 
-  // Returns the first request of a new connection. Only a connection to an older release needs a proof.
-  [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait, std::optional<LinkProof> proof);
-  [[nodiscard]] std::string next_request() { return std::exchange(next_request_, {}); }
+  // Returns the first request of a new connection.
+  [[nodiscard]] std::string begin(std::optional<InterruptedWait> wait);
   // Returns the request that follows an accepted handshake. Requires `sends_address`.
   [[nodiscard]] std::string address_request() const;
   // Handles the node's reply to the handshake. `still_waits` is true if the client's interrupted blocking command is
@@ -60,8 +57,6 @@ class Handshake {
   void closed_by_leader() { closed_by_leader_ = true; }
 
   [[nodiscard]] bool pending() const { return pending_; }
-  // Returns the proof of the last connection.
-  [[nodiscard]] const std::optional<LinkProof>& proof() const { return proof_; }
   // Returns the last node's reason for having no leader, if it has given one.
   [[nodiscard]] const std::string& down_reason() const { return down_reason_; }
   [[nodiscard]] bool sends_address() const { return dialect_.has_sessions && !origin_.peer.empty(); }
@@ -72,14 +67,11 @@ class Handshake {
   [[nodiscard]] const Dialect& dialect() const { return dialect_; }
 
  private:
-  [[nodiscard]] std::string full_request() const;
   [[nodiscard]] Outcome accept(std::string_view reply, const ConnectionState& state);
 
   ClientOrigin origin_;
   bool pending_ = false;
   std::optional<InterruptedWait> wait_;
-  std::optional<LinkProof> proof_;
-  std::string next_request_;
   std::string down_reason_;
   bool closed_by_leader_ = false;
   Dialect dialect_;

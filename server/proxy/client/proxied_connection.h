@@ -116,9 +116,8 @@ class ProxiedConnection {
   void set_client_unread(bool unread);
   // Returns true if reading from the leader has to continue all the same, so that the leader can drop stored replies.
   [[nodiscard]] bool awaits_stored_reply() const { return session_.awaits_stored_reply(); }
-  // Call this when a connection to the presumed leader has been established. Only a connection to an older
-  // release has a `proof`.
-  void connected(std::optional<LinkProof> proof = std::nullopt);
+  // Call this when a connection to the presumed leader has been established.
+  void connected();
   [[nodiscard]] const Handshake& handshake() const { return handshake_; }
   // Returns true if the bytes were only logged messages, so that nothing but the output has changed.
   bool from_leader(std::string_view bytes);

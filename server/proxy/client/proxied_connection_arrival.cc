@@ -11,13 +11,13 @@ namespace redraft::proxy {
 using protocol::is_misrouted;
 using protocol::without_mark;
 
-void ProxiedConnection::connected(std::optional<LinkProof> proof) {
+void ProxiedConnection::connected() {
   ensure(!open() && !handshake_.pending() && queue_.empty(),
          "a connection is made only when the previous one is settled");
   if (phase_ == Phase::kLeft) phase_ = Phase::kSearching;
   std::optional<Handshake::InterruptedWait> wait;
   if (oldest_.interrupted) wait = {.waited_ms = now_ms_ - oldest_.since_ms, .rank = oldest_.rank};
-  stream_.output = handshake_.begin(wait, std::move(proof));
+  stream_.output = handshake_.begin(wait);
 }
 
 void ProxiedConnection::on_handshake_reply(std::string_view reply) {
@@ -32,9 +32,6 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       if (deferred_state_ == DeferredState::kUnsent) deferred_state_ = DeferredState::kRestored;
       ids_.on_accepted(handshake_, now_ms_);
       return awaits_outcome() ? send_step({session_.outcome_request()}) : rebuild();
-    case Handshake::Outcome::kSendNext:
-      stream_.output += handshake_.next_request();
-      return;
     case Handshake::Outcome::kTryAnother:
       note_leader(reply);
       return leave_leader();

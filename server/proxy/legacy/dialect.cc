@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "server/commands/feature_level.h"
 #include "server/proxy_protocol/refusals.h"
 
 namespace redraft::proxy {
@@ -28,20 +27,6 @@ bool Dialect::is_redirect(std::string_view reply) const {
   constexpr std::array<std::string_view, 5> kFinal{"Hash slot", "A shard", "The shard", "The home shard", "The group"};
   const std::string_view explanation = protocol::explanation_in(reply);
   return std::ranges::none_of(kFinal, [explanation](std::string_view text) { return explanation.starts_with(text); });
-}
-
-bool legacy::predates_challenges(std::string_view reply, std::uint64_t level) {
-  return (!has(Feature::kClientOnce, level) && lacks_handshake(reply)) ||
-         (!has(Feature::kShards, level) && needs_basic_handshake(reply)) ||
-         (!has(Feature::kProxyProofs, level) && reply.starts_with("-ERR value is not an integer"));
-}
-
-bool legacy::needs_basic_handshake(std::string_view reply) {
-  return reply.starts_with("-ERR wrong number of arguments");
-}
-
-bool legacy::lacks_handshake(std::string_view reply) {
-  return reply.starts_with("-ERR unknown ");
 }
 
 }  // namespace redraft::proxy

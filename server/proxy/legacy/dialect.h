@@ -25,14 +25,4 @@ struct Dialect {
   [[nodiscard]] bool is_redirect(std::string_view reply) const;
 };
 
-namespace legacy {
-
-// Returns true if the reply to the request for a challenge comes from a release that predates challenges, and that
-// supports at least the feature level `level`.
-[[nodiscard]] bool predates_challenges(std::string_view reply, std::uint64_t level = 1);
-// Returns true for the replies to the full handshake of release 0.2.0, and of 0.1.0.
-[[nodiscard]] bool needs_basic_handshake(std::string_view reply);
-[[nodiscard]] bool lacks_handshake(std::string_view reply);
-
-}  // namespace legacy
 }  // namespace redraft::proxy

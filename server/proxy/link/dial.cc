@@ -1,7 +1,5 @@
 #include "server/proxy/link/dial.h"
 
-#include <utility>
-
 namespace redraft::proxy {
 
 void Dial::start(const std::string& address) {
@@ -16,7 +14,6 @@ void Dial::hurry() {
 }
 
 void Dial::finish() {
-  attempt_.reset();
   if (link_ == nullptr) return;
   place_ ? link_->leave(*place_) : link_->end_idle_handshake();
   place_.reset();
@@ -31,17 +28,7 @@ void Dial::proceed() {
     link_ = &link;
     link.begin_idle_handshake();
   }
-  if (link.state() == Link::State::kOpen) return owner_.on_connected(link.open_stream(), std::nullopt);
-  auto attempt = links_.host().connect(address_, [this](auto socket) { connected_directly(std::move(socket)); });
-  if (!attempt.ok()) return finish();
-  attempt_ = std::move(attempt).value();
-}
-
-void Dial::connected_directly(std::unique_ptr<multiplex::Socket> socket) {
-  attempt_.reset();
-  std::optional<LinkProof> proof = links_.credentials().proof_for(shard_);
-  if (socket == nullptr || !proof) return finish();
-  owner_.on_connected(std::move(socket), std::move(proof));
+  owner_.on_connected(link.open_stream());
 }
 
 }  // namespace redraft::proxy

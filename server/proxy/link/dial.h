@@ -8,8 +8,7 @@
 
 namespace redraft::proxy {
 
-// Gets one client a stream to a node, one at a time. Toward a node of an older release, that is a connection of its
-// own.
+// Gets one client a stream to a node, one at a time.
 class Dial final : private Link::Waiter {
  public:
   class Owner {
@@ -17,8 +16,7 @@ class Dial final : private Link::Waiter {
     virtual ~Owner() = default;
     // Returns true if the client loses nothing by waiting for the other clients.
     [[nodiscard]] virtual bool is_idle() const = 0;
-    // Only a connection to an older release has a `proof`.
-    virtual void on_connected(std::unique_ptr<multiplex::ByteStream> stream, std::optional<LinkProof> proof) = 0;
+    virtual void on_connected(std::unique_ptr<multiplex::ByteStream> stream) = 0;
     virtual void on_failure(const Link::Failure& failure) = 0;
   };
 
@@ -34,7 +32,7 @@ class Dial final : private Link::Waiter {
   // Cancels the attempt. Also call it when the node has answered on the stream, which makes room for the next client.
   void finish();
 
-  [[nodiscard]] bool in_flight() const { return place_.has_value() || attempt_ != nullptr; }
+  [[nodiscard]] bool in_flight() const { return place_.has_value(); }
   [[nodiscard]] bool reaches_node() const { return place_ && link_->reaches_node(); }
   // Returns why the link for which the client waits is failing, or null.
   [[nodiscard]] const Link::Failure* failure() const {
@@ -46,7 +44,6 @@ class Dial final : private Link::Waiter {
  private:
   [[nodiscard]] bool is_idle() const override { return owner_.is_idle(); }
   void proceed() override;
-  void connected_directly(std::unique_ptr<multiplex::Socket> socket);
 
   Links& links_;
   const store::ShardId shard_;
@@ -54,7 +51,6 @@ class Dial final : private Link::Waiter {
   std::string address_;
   Link* link_ = nullptr;  // set while the client waits there, or counts as an idle handshake
   std::optional<Link::Place> place_;
-  std::unique_ptr<Host::Attempt> attempt_;
 };
 
 }  // namespace redraft::proxy

@@ -9,7 +9,6 @@ namespace redraft::proxy {
 namespace {
 
 constexpr std::uint64_t kKeepUpEvery_ms = 2000;
-constexpr std::uint64_t kOlderReleaseKnown_ms = 1000;  // the node may be upgraded at any time
 constexpr std::uint64_t kUnneededMax_ms = 60'000;
 constexpr std::uint64_t kFailureCounts_ms = 5000;  // longer than an attempt, and the wait before it
 constexpr std::size_t kIdleHandshakesMax = 64;
@@ -83,8 +82,6 @@ bool Link::has_work() const {
 
 bool Link::advance(std::uint64_t election_timeout_ms, bool may_pause, std::size_t extra_credit_max) {
   const std::uint64_t now_ms = host_.now_ms();
-  const std::uint64_t age_ms = now_ms - entered_ms_.value_or(now_ms);
-  if (state_ == State::kOlderRelease && age_ms > kOlderReleaseKnown_ms && waiters_.empty()) enter(State::kDown);
   if (streams_ != nullptr && !address_.empty()) streams_->check_silence(now_ms, election_timeout_ms);
   if (streams_ != nullptr && proof_ && now_ms >= proof_checked_ms_ + kProofCheckEvery_ms) {
     proof_checked_ms_ = now_ms;
@@ -158,12 +155,9 @@ void Link::continue_opening() {
     case Opening::State::kFailed:
       if (!opening_->failure().mismatch.empty()) credentials_.note_mismatch(*opening_->proof(), address_);
       return fail(opening_->failure());
-    case Opening::State::kOlderRelease:
-      return enter(State::kOlderRelease);
     case Opening::State::kProven:
       streams_ = std::make_unique<multiplex::Multiplexer>(opening_->take_socket(), opening_->take_input());
       if (!address_.empty()) streams_->socket().start_heartbeats();
-      if (!opening_->proof() || opening_->proof()->has_extended_frames()) streams_->extend_frames();
       proof_ = opening_->proof();
       return enter(State::kOpen);
   }

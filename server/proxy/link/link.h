@@ -20,12 +20,7 @@ namespace redraft::proxy {
 // proves the link whenever a client needs it, and decides in which order the waiting clients get their streams.
 class Link {
  public:
-  enum class State : std::uint8_t {
-    kDown,
-    kOpening,
-    kOpen,
-    kOlderRelease,  // the node knows no links, so each client needs a connection of its own
-  };
+  enum class State : std::uint8_t { kDown, kOpening, kOpen };
   // A client that waits for a stream.
   class Waiter {
    public:
@@ -45,7 +40,7 @@ class Link {
 
   [[nodiscard]] const std::string& address() const { return address_; }
   [[nodiscard]] State state() const { return streams_ != nullptr && streams_->ended() ? State::kDown : state_; }
-  [[nodiscard]] bool is_ready() const { return state() == State::kOpen || state() == State::kOlderRelease; }
+  [[nodiscard]] bool is_ready() const { return state() == State::kOpen; }
   // Returns true if the node is there, even if it is too busy to answer.
   [[nodiscard]] bool reaches_node() const;
   // Returns true if the link has just fallen silent, or an attempt to open it has just failed.

@@ -1,31 +1,34 @@
 #include "server/proxy/link/link_proof.h"
 
-#include "server/proxy/legacy/dialect.h"
+#include "base/check.h"
 
 namespace redraft::proxy {
 
 using protocol::Refusal;
 
-// Older releases recognize a proxy by the first three words.
-std::string LinkProof::challenge_request(bool local) {
-  return protocol::encode(protocol::Handshake{local, protocol::AskChallenge{}});
+std::string LinkProof::challenge_request() {
+  return protocol::encode(protocol::Handshake{.purpose = protocol::AskChallenge{}});
 }
 
 LinkProof::Verdict LinkProof::on_challenge_reply(std::string_view reply) {
-  awaits_challenge_ = false;
   const auto challenge = protocol::parse_simple<protocol::Challenge>(reply);
-  if (challenge) challenge_ = challenge->challenge;
-  offers_link_ = !challenge_.empty() && challenge->offer == protocol::Challenge::kLinks;
-  has_extended_frames_ = offers_link_ && challenge->has_extended_frames;
-  if (is_standalone_ && !offers_link_) {
-    const bool is_old = !challenge_.empty() || legacy::predates_challenges(reply);
-    return is_old ? note_mismatch(Refusal::kWrongLevel) : judge_unproven(reply);
+  if (!challenge || challenge->challenge.empty()) {
+    const Verdict verdict = judge_unproven(reply);
+    if (verdict == Verdict::kMismatch) {
+      mismatch_ = "does not prove that it belongs to this cluster, or runs a release before 0.6.0";
+    }
+    return verdict;
   }
-  return !challenge_.empty() || legacy::predates_challenges(reply, level_) ? Verdict::kPassed : judge_unproven(reply);
+  if (challenge->offer != protocol::Challenge::kLinks || !challenge->has_extended_frames) {
+    mismatch_ = "runs a release before 0.6.0, which this proxy cannot use";
+    return Verdict::kMismatch;
+  }
+  challenge_ = challenge->challenge;
+  return Verdict::kPassed;
 }
 
 std::string LinkProof::encode(protocol::Handshake handshake) const {
-  if (challenge_.empty()) return protocol::encode(handshake);
+  ensure(!awaits_challenge(), "a proof signs the node's challenge");
   const std::string signature = signature_of("proxy");
   handshake.proof = {claim_, signature};
   return protocol::encode(handshake);
@@ -37,7 +40,6 @@ LinkProof::Verdict LinkProof::on_handshake_reply(std::string_view reply) {
 }
 
 bool LinkProof::is_still_signed() const {
-  if (challenge_.empty()) return true;
   const std::string both = signature_of("node");
   const auto ends_with = [this](const std::string& signature) {
     return handshake_reply_.ends_with(' ' + signature + "\r\n");
@@ -68,7 +70,7 @@ LinkProof::Verdict LinkProof::judge_unproven(std::string_view reply) {
 LinkProof::Verdict LinkProof::note_mismatch(Refusal refusal) {
   mismatch_ = "does not prove that it belongs to this cluster";
   if (refusal == Refusal::kWrongGroup) mismatch_ = "belongs to another cluster or shard";
-  if (refusal == Refusal::kWrongLevel) mismatch_ = "is below feature level 5, which a standalone proxy needs";
+  if (refusal == Refusal::kWrongLevel) mismatch_ = "is below feature level 6, which a standalone proxy needs";
   if (refusal == Refusal::kWrongSecret) {
     mismatch_ = is_standalone_ ? "needs the same proxy-secret as this proxy" : "has a different cluster-secret";
   }
@@ -92,7 +94,7 @@ std::string Credentials::own_identity() const {
 }
 
 LinkProof Credentials::proof_for_any_node() {
-  return {sign_, next_nonce(), own_identity(), std::string(protocol::kNoIdentity), 0};
+  return {sign_, next_nonce(), own_identity(), std::string(protocol::kNoIdentity)};
 }
 
 std::string Credentials::identities_for(store::ShardId shard) const {
@@ -103,7 +105,7 @@ std::string Credentials::identities_for(store::ShardId shard) const {
 std::optional<LinkProof> Credentials::proof_for(store::ShardId shard) {
   const auto to = identities_.find(shard);
   if (to == identities_.end()) return std::nullopt;
-  return LinkProof(sign_, next_nonce(), own_identity(), to->second.text, to->second.level);
+  return LinkProof(sign_, next_nonce(), own_identity(), to->second.text);
 }
 
 }  // namespace redraft::proxy

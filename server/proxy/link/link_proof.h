@@ -34,29 +34,19 @@ class LinkProof {
     kMismatch,  // the node is not the expected one
   };
 
-  // `from` and `to` are identities. A node may leave out the proof if its release supports at least `level`, but
-  // predates the proof. `sign` must outlive this object.
-  LinkProof(const Sign& sign, const std::string& nonce, const std::string& from, const std::string& to,
-            std::uint64_t level)
-      : sign_(&sign),
-        claim_(nonce + ' ' + from + ' ' + to),
-        to_(to),
-        level_(level),
-        is_standalone_(from == protocol::kNoIdentity) {}
+  // `from` and `to` are identities. `sign` must outlive this object.
+  LinkProof(const Sign& sign, const std::string& nonce, const std::string& from, const std::string& to)
+      : sign_(&sign), claim_(nonce + ' ' + from + ' ' + to), to_(to), is_standalone_(from == protocol::kNoIdentity) {}
 
-  [[nodiscard]] static std::string challenge_request(bool local);
-  [[nodiscard]] bool awaits_challenge() const { return awaits_challenge_; }
+  [[nodiscard]] static std::string challenge_request();
+  [[nodiscard]] bool awaits_challenge() const { return challenge_.empty(); }
   [[nodiscard]] Verdict on_challenge_reply(std::string_view reply);
-  // Returns true if the challenge has come from a release that knows links.
-  [[nodiscard]] bool offers_link() const { return offers_link_; }
-  [[nodiscard]] bool has_extended_frames() const { return has_extended_frames_; }
-  // Returns the handshake with the proof unless the node runs an older release.
+  // Returns the handshake with the proof. Requires that the challenge has passed.
   [[nodiscard]] std::string encode(protocol::Handshake handshake) const;
   [[nodiscard]] Verdict on_handshake_reply(std::string_view reply);
   // Returns false if the node has signed that reply with a secret that this process has since removed.
   [[nodiscard]] bool is_still_signed() const;
 
-  [[nodiscard]] bool is_standalone() const { return is_standalone_; }
   [[nodiscard]] const std::string& expected() const { return to_; }
   // Returns the reason for kMismatch, as a phrase whose subject is the node. It is empty if there was none.
   [[nodiscard]] std::string_view mismatch() const { return mismatch_; }
@@ -69,12 +59,8 @@ class LinkProof {
   const Sign* sign_;
   std::string claim_;
   std::string to_;
-  std::uint64_t level_;
   bool is_standalone_;
-  bool awaits_challenge_ = true;
-  bool offers_link_ = false;
-  bool has_extended_frames_ = false;
-  std::string challenge_;  // empty if the node runs an older release
+  std::string challenge_;
   std::string handshake_reply_;
   std::string_view mismatch_;
 };

@@ -53,7 +53,7 @@ void Opening::connected(std::unique_ptr<multiplex::Socket> socket) {
   if (socket == nullptr) return fail({attempt_ != nullptr ? "cannot connect: " + attempt_->error() : "cannot connect"});
   state_ = State::kProving;
   entered_ms_ = host_.now_ms();
-  request_ = proof_ ? LinkProof::challenge_request(true) : handshake();
+  request_ = proof_ ? LinkProof::challenge_request() : handshake();
   socket_ = std::move(socket);
   socket_->set_owner(*this);
   socket_->read(true);
@@ -100,9 +100,8 @@ void Opening::take_reply(const std::string& reply) {
   if (refusal == protocol::Refusal::kDenied) return fail({"it is in protected mode", Failure::Kind::kRefused, reply});
   if (refusal == protocol::Refusal::kMaxClients)
     return fail({"it has reached maxclients", Failure::Kind::kRefused, reply});
-  if (is_challenge && !proof_->offers_link()) {
-    if (proof_->is_standalone()) return fail({"it is not ready"});
-    state_ = State::kOlderRelease;
+  if (is_challenge && verdict != Verdict::kPassed) {
+    fail({"it is not ready"});
   } else if (is_challenge) {
     request_ = handshake();
   } else if (verdict != Verdict::kPassed || !protocol::parse_simple<protocol::Opened>(reply)) {
@@ -110,7 +109,7 @@ void Opening::take_reply(const std::string& reply) {
   } else if (after_relay_) {
     std::tie(proof_, handshake_) = *std::exchange(after_relay_, std::nullopt);
     entered_ms_ = host_.now_ms();
-    request_ = LinkProof::challenge_request(true);
+    request_ = LinkProof::challenge_request();
   } else {
     state_ = State::kProven;
   }

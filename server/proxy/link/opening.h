@@ -15,7 +15,7 @@ namespace redraft::proxy {
 // One attempt to connect to a node and to exchange proofs with it (docs/internals/proxy-protocol.md#opening-a-link).
 class Opening final : private multiplex::ByteStream::Owner {
  public:
-  enum class State : std::uint8_t { kConnecting, kProving, kProven, kOlderRelease, kFailed };
+  enum class State : std::uint8_t { kConnecting, kProving, kProven, kFailed };
   struct Failure {
     enum class Kind : std::uint8_t {
       kUnreachable,
