@@ -44,7 +44,6 @@ class Host {
   [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
   // Reads the monotonic clock.
   [[nodiscard]] virtual std::uint64_t now_us() const = 0;
-  [[nodiscard]] virtual std::uint64_t wall_ms() const = 0;
   [[nodiscard]] virtual std::uint64_t random_number() = 0;
   // Returns the memory that the process has left for clients.
   [[nodiscard]] virtual std::uint64_t free_memory() = 0;

@@ -151,10 +151,8 @@ bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
 
 void ProxyClient::route_if_sharded() {
   if (!upstream_.routes.sharded() || router_ || side().stopped() || !own_.proxied().can_hand_over()) return;
-  Host& host = upstream_.host;
-  const WriteIds ids(host.random_number(), host.wall_ms() - host.now_ms());
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
-                                            upstream_.routes, ids, host.now_ms());
+                                            upstream_.routes, upstream_.host.now_ms());
 }
 
 // A client must notice that it would continue with other data, so it is closed if it has used the shard.

@@ -52,10 +52,6 @@ Host::Settings SocketHost::settings() const {
   return {all.leaders_by_tls ? all.tls->id() + 1 : 0, all.proxy_retries_writes, all.proxy_in_doubt_timeout_ms};
 }
 
-std::uint64_t SocketHost::wall_ms() const {
-  return net::read_clocks().wall_ms;
-}
-
 std::uint64_t SocketHost::random_number() {
   return net::random_seed();
 }

@@ -38,7 +38,6 @@ class SocketHost final : public Host {
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return uv_now(loop_); }
   [[nodiscard]] std::uint64_t now_us() const override;
-  [[nodiscard]] std::uint64_t wall_ms() const override;
   [[nodiscard]] std::uint64_t random_number() override;
   [[nodiscard]] std::uint64_t free_memory() override;
   void log(LogLevel level, const std::string& line) override;

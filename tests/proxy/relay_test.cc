@@ -25,7 +25,6 @@ class RelayTest : public ::testing::Test, protected Host {
   [[nodiscard]] Settings settings() const override { return {}; }
   [[nodiscard]] std::uint64_t now_ms() const override { return time_ms_; }
   [[nodiscard]] std::uint64_t now_us() const override { return time_ms_ * 1000; }
-  [[nodiscard]] std::uint64_t wall_ms() const override { return time_ms_; }
   [[nodiscard]] std::uint64_t random_number() override { return 0; }
   [[nodiscard]] std::uint64_t free_memory() override { return UINT64_MAX; }
   void log(LogLevel, const std::string&) override {}

@@ -54,7 +54,6 @@ Handshake::Outcome Handshake::accept(std::string_view reply, const ConnectionSta
   const bool closed_on_purpose =
       std::exchange(closed_by_leader_, false) && dialect_.has_client_once && attached.term == term_;
   term_ = attached.term;
-  wall_ms_ = attached.wall_ms;
   id_conflicts_ = 0;
   if (closed_on_purpose) return Outcome::kDismissed;
   if (!state.can_rebuild() || (!kept_id && state.knows_its_id())) return Outcome::kStateLost;

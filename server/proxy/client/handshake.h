@@ -60,9 +60,8 @@ class Handshake {
   // Returns the last node's reason for having no leader, if it has given one.
   [[nodiscard]] const std::string& down_reason() const { return down_reason_; }
   [[nodiscard]] bool sends_address() const { return dialect_.has_sessions && !origin_.peer.empty(); }
-  // These describe the node that last accepted a handshake. The term and the time are 0 if they are not known.
+  // These describe the node that last accepted a handshake. The term is 0 until one has.
   [[nodiscard]] std::uint64_t term() const { return term_; }
-  [[nodiscard]] std::uint64_t wall_ms() const { return wall_ms_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
   [[nodiscard]] const Dialect& dialect() const { return dialect_; }
 
@@ -78,7 +77,6 @@ class Handshake {
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
   std::uint64_t term_ = 0;
-  std::uint64_t wall_ms_ = 0;
   std::uint64_t client_id_ = 0;
   std::uint64_t ticket_ = 0;  // for that id; only a standalone proxy gets one
 };

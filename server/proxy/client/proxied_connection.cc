@@ -250,7 +250,7 @@ ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& 
   request.discards = command.id == CommandId::kExec && sent_.discards_exec();
   request.has_local_reply = command.id == CommandId::kExec && sent_.transaction_has_local_reply();
   request.in_doubt = command.id == CommandId::kExec ? sent_.exec_writes() : !request.queued && !is_repeatable(command);
-  if (!recorded) ids_.describe(request, sent_);
+  if (!recorded) IdResends::describe(request, sent_);
   if (sent_.concerns(command)) {
     request.has_parts =
         ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();

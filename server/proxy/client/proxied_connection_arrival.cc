@@ -30,7 +30,6 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
       has_refused_ = false;
       read_to_refuse_ = 0;
       if (deferred_state_ == DeferredState::kUnsent) deferred_state_ = DeferredState::kRestored;
-      ids_.on_accepted(handshake_, now_ms_);
       return awaits_outcome() ? send_step({session_.outcome_request()}) : rebuild();
     case Handshake::Outcome::kTryAnother:
       note_leader(reply);

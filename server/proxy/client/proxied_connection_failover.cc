@@ -297,12 +297,11 @@ void ProxiedConnection::answer_whole(std::string_view reply) {
 }
 
 // Answers the oldest request without a leader. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
-// For the ids of the proxy, WriteIds knows whether there was such an attempt.
 void ProxiedConnection::answer_unsent(std::string_view refusal) {
   Request& request = queue_.front();
   const commands::Command& command = *request.command;
   request.discards = false;  // the error is not the reply to a DISCARD
-  std::string_view reply = request.has_id && !IdResends::is_of_proxy(answered_) ? kInDoubt : refusal;
+  std::string_view reply = request.has_id ? kInDoubt : refusal;
   if (protocol::is_misrouted(refusal)) reply = refusal;
   if (answered_.queues(command)) {
     if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";

@@ -5,24 +5,16 @@
 #include "resp/parser.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy_protocol/ids.h"
 #include "server/proxy_protocol/requests.h"
 #include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
 
-void IdResends::on_accepted(const Handshake& handshake, std::uint64_t now_ms) {
-  leader_takes_ids_ = handshake.dialect().has_client_once;
-  wall_ms_ = handshake.wall_ms();
-  accepted_ms_ = now_ms;
-}
-
-void IdResends::describe(SentRequest& request, const ConnectionState& state) const {
-  request.has_id = request.in_doubt && state.has_id() && leader_takes_ids_;
+void IdResends::describe(SentRequest& request, const ConnectionState& state) {
+  request.has_id = request.in_doubt && state.has_id();
   if (!request.has_id) return;
-  // The leader does not run a resent request with an id of the proxy after a later one (CLIENT PROXIED RESENDS).
-  request.may_leave_id_unused = (commands::is_script_call(*request.command) && !is_of_proxy(state)) ||
-                                commands::may_block(*request.command) || state.transaction_has_script();
+  request.may_leave_id_unused = commands::is_script_call(*request.command) || commands::may_block(*request.command) ||
+                                state.transaction_has_script();
 }
 
 // A resent read could see the effect of a later write that may already have run, so such a write is not resent. The
@@ -50,10 +42,6 @@ std::string IdResends::announcement(const ConnectionState& state, std::string_vi
     }
   }
   return resends.ids.size() < 2 ? std::string() : protocol::encode(resends);
-}
-
-bool IdResends::is_of_proxy(const ConnectionState& state) {
-  return protocol::has_proxy_id(state.once_request());
 }
 
 }  // namespace redraft::proxy

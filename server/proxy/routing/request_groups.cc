@@ -126,7 +126,6 @@ bool RequestGrouper::add(RequestGroup& group, Arguments arguments, std::string_v
   group.command = &command;
   ++group.count;
 
-  if (command.id == CommandId::kClientOnce) group.has_client_id = true;
   if (command.id == CommandId::kMulti) in_transaction_ = true;
   group.has_transaction = group.has_transaction || in_transaction_;
   if (!in_transaction_ && (command.id == CommandId::kFtCursorRead || command.id == CommandId::kFtCursorDel)) {

@@ -43,7 +43,6 @@ struct RequestGroup {
   bool may_write = false;
   bool has_script = false;
   bool only_subscriptions = false;      // all its requests are of the SUBSCRIBE family
-  bool has_client_id = false;           // the client has sent CLIENT ONCE
   bool has_transaction = false;         // or a part of one
   std::optional<ReplyMode> reply_mode;  // that this CLIENT REPLY or RESET sets
 
@@ -56,20 +55,11 @@ struct RequestGroup {
   std::uint32_t redirects = 0;
   std::uint64_t sent_ms = 0;
   std::uint64_t routes_version = 0;  // when it was last sent
+  std::uint64_t doubts = 0;          // IdResends::doubts of its connection at that time
   // The requests of earlier groups that prepare this one. If the group moves to another shard, they are sent again.
   ConnectionState::Step preparation;
   std::size_t replies_to_skip = 0;
   std::vector<std::string> replies;
-
-  // The idempotency key that the proxy has given to the group (WriteIds).
-  struct Id {
-    std::string request;  // the CLIENT ONCE, or empty
-    std::uint64_t time_ms = 0;
-    std::uint64_t doubts = 0;   // of the connection, when the group was last sent
-    bool pipelined = false;     // the id ends with kPipelinedIdEnd
-    bool may_have_run = false;  // an earlier attempt
-  };
-  Id id;
 };
 
 // Divides a client's input into groups.

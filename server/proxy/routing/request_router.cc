@@ -49,17 +49,15 @@ void answer_with(RequestGroup& group, std::string_view reply) {
 }  // namespace
 
 RequestRouter::RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
-                             WriteIds ids, std::uint64_t now_ms)
-    : RequestRouter(own, own.hand_over(), sockets, routes, ids, now_ms) {}
+                             std::uint64_t now_ms)
+    : RequestRouter(own, own.hand_over(), sockets, routes, now_ms) {}
 
 RequestRouter::RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
-                             ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
-                             std::uint64_t now_ms)
+                             ShardConnections::Sockets& sockets, ShardDirectory& routes, std::uint64_t now_ms)
     : own_(own),
       routes_(routes),
       replies_(client_.output(), handover.reply_mode),
       connections_(own, sockets, routes),
-      ids_(ids),
       created_ms_(now_ms),
       now_ms_(now_ms),
       active_ms_(now_ms) {
@@ -172,7 +170,7 @@ void RequestRouter::close_if_finished() {
   if (connections_.are_abandoned_by(client_)) client_.close(CloseReason::kAbandoned);
   if (groups_.empty()) return;
   // The leader must learn that a blocked client has gone, or it would pop an element for it. If later requests may need
-  // the connection, it stays open until the command has blocked. A leader of release 0.3.0 does not report that.
+  // the connection, it stays open until the command has blocked. The leader does not report that for WAIT.
   const RequestGroup& oldest = groups_.front();
   if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
   ProxiedConnection& connection = connections_.connection(oldest.shard);
@@ -206,7 +204,7 @@ void RequestRouter::form_groups() {
 // A waiting group before one that was sent still runs, because the later reply could not be delivered otherwise.
 void RequestRouter::drop_unsent_groups() {
   if (exclusive_ != nullptr) return;  // the members of a batch count as waiting while it is in flight
-  while (!groups_.empty() && groups_.back().progress == Progress::kWaiting && !groups_.back().id.may_have_run) {
+  while (!groups_.empty() && groups_.back().progress == Progress::kWaiting) {
     group_bytes_ -= groups_.back().size;
     groups_.pop_back();
   }
@@ -323,7 +321,6 @@ ShardId RequestRouter::shard_for(const RequestGroup& group) const {
 
 // A leader keeps the order of one connection. After a misrouted command it refuses those that use data, but no others.
 bool RequestRouter::may_follow(const RequestGroup& group, ShardId shard) const {
-  if (ids_.holds_next_group()) return false;
   // Its scripts may publish on other shards, which would overtake the messages that this shard is still forwarding.
   if (group.has_transaction && group.has_script && group.spans_shards) return false;
   if (group.target == Target::kChannels && last_target_ != Target::kChannels) return false;
@@ -350,7 +347,7 @@ void RequestRouter::send(RequestGroup& group, ShardId shard) {
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
   if (repeats_preparation && preparation_writes_) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
-  send_id(group);
+  group.doubts = connections_.connection(shard).id_resends().doubts();
   ++in_flight_;
   const std::size_t count = (repeats_preparation ? group.preparation.replies : 0) + group.count;
   if (repeats_preparation) {
@@ -412,13 +409,11 @@ void RequestRouter::on_reply(RequestGroup& group, ShardId shard, std::string rep
   }
   group.progress = Progress::kAnswered;
   --in_flight_;
-  if (!group.id.request.empty()) resend_if_id_is_refused(group);
 }
 
 void RequestRouter::finish_exclusive() {
   RequestGroup& group = *std::exchange(exclusive_, nullptr);
   if (batch_.is(group)) {
-    WriteIds::conclude(group);
     if (!batch_.finish()) client_.close(CloseReason::kStateLost);
     return;
   }
@@ -431,8 +426,7 @@ void RequestRouter::finish_exclusive() {
 }
 
 // Decides about the refused groups, once all others are answered. Groups after a refused one on the same shard have
-// been refused too, or have only read, and are sent again with it. The error of a write that was resent under an id is
-// final, because later writes may have run before the leader changed.
+// been refused too, or have only read, and are sent again with it.
 void RequestRouter::reroute() {
   misrouted_ = false;
   next_ = 0;
@@ -449,7 +443,7 @@ void RequestRouter::reroute() {
     if (is_refused(group)) {
       if (refusing.insert(group.shard).second) connections_.resume(group.shard);
       redirect(group, overtaken);
-    } else if (refusing.contains(group.shard) && !overtaken && !group.id.may_have_run) {
+    } else if (refusing.contains(group.shard) && !overtaken) {
       group.progress = Progress::kWaiting;
     }
   }
@@ -488,7 +482,6 @@ void RequestRouter::deliver() {
   if (connections_.syncing() && !connections_.failure()) return;
   while (!groups_.empty() && groups_.front().progress == Progress::kAnswered) {
     if (misrouted_ && is_refused(groups_.front())) break;
-    WriteIds::conclude(groups_.front());
     for (const std::string& reply : groups_.front().replies) reply_bytes_ -= std::min(reply_bytes_, reply.size());
     client_.answered(groups_.front().size, commands::may_block(*groups_.front().command));
     if (!replies_.write(groups_.front())) client_.close(CloseReason::kHiddenError);
@@ -504,24 +497,8 @@ void RequestRouter::deliver() {
   if (replies_.has_pushes() && std::ranges::none_of(groups_, is_answered)) replies_.release_pushes();
 }
 
-// ---- Shards without kProxySessions
-
-void RequestRouter::send_id(RequestGroup& group) {
-  const WriteIds::Position position{in_flight_, groups_.size() > 1, batch_.is(group)};
-  ids_.sending(group, position, routes_, connections_.connection(group.shard).id_resends(), now_ms_);
-  if (group.id.request.empty()) return;
-  ++group.replies_to_skip;
-  connections_.send(group.shard, group, group.id.request, 1);
-}
-
-void RequestRouter::resend_if_id_is_refused(RequestGroup& group) {
-  if (!ids_.answered(group, connections_.connection(group.shard).id_resends(), now_ms_)) return;
-  group.progress = Progress::kWaiting;
-  next_ = 0;
-}
-
-// Returns for each shard the position after the last group that has written. The next leader of an earlier release is
-// not told of a refusal, and runs the writes that follow it. The refused group then fails, to keep the order.
+// Returns for each shard the position after the last group that may have written. A refused group before that position
+// fails instead of being sent again, to keep the order.
 std::map<ShardId, std::size_t> RequestRouter::ends_of_writes() const {
   std::map<ShardId, std::size_t> ends;
   for (std::size_t i = 0; i < groups_.size(); ++i) {

@@ -7,7 +7,6 @@
 #include <string>
 #include <string_view>
 
-#include "server/proxy/legacy/write_ids.h"
 #include "server/proxy/routing/every_leader_request.h"
 #include "server/proxy/routing/ordered_replies.h"
 #include "server/proxy/routing/pipeline_batch.h"
@@ -24,7 +23,7 @@ namespace redraft::proxy {
 class RequestRouter final : private ShardConnections::Listener {
  public:
   // Takes over the client of `own`, for which `can_hand_over` must be true.
-  RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes, WriteIds ids,
+  RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
                 std::uint64_t now_ms);
 
   [[nodiscard]] ClientSide& client() { return client_; }
@@ -50,7 +49,7 @@ class RequestRouter final : private ShardConnections::Listener {
   using Target = RequestGroup::Target;
 
   RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
-                ShardDirectory& routes, WriteIds ids, std::uint64_t now_ms);
+                ShardDirectory& routes, std::uint64_t now_ms);
 
   void form_groups();
   void drop_unsent_groups();
@@ -77,8 +76,6 @@ class RequestRouter final : private ShardConnections::Listener {
   void close_if_finished();
   void check_invariants() const;
 
-  void send_id(RequestGroup& group);
-  void resend_if_id_is_refused(RequestGroup& group);
   [[nodiscard]] std::map<ShardId, std::size_t> ends_of_writes() const;
 
   ProxiedConnection& own_;
@@ -90,7 +87,6 @@ class RequestRouter final : private ShardConnections::Listener {
   PipelineBatch batch_;
   EveryLeaderRequest to_all_;
   ScriptTexts scripts_;
-  WriteIds ids_;
 
   std::deque<RequestGroup> groups_;  // those whose replies the client has not got yet
   std::size_t group_bytes_ = 0;

@@ -50,8 +50,8 @@ void ShardConnections::misroute_moved() {
     if (!peer.proxied->searching() || peer.proxied->awaits_outcome() || syncing()) continue;
     const auto first = std::ranges::find_if(peer.awaited, &Awaited::is_for_client);
     if (first == peer.awaited.end() || first->group->target != RequestGroup::Target::kSlot) continue;
-    // Only this shard knows which of the writes that are resent under ids have been overtaken by later ones.
-    if (first->group->id.may_have_run || first->group->id.doubts != peer.proxied->id_resends().doubts()) continue;
+    // A write that is resent under its CLIENT ONCE id may have run at this shard.
+    if (first->group->doubts != peer.proxied->id_resends().doubts()) continue;
     const ShardId owner = routes_.owner_of(first->group->slot);
     if (owner != shard && routes_.version() != first->group->routes_version) {
       peer.proxied->misroute_waiting({first->group->slot, owner});

@@ -15,7 +15,6 @@ void ShardDirectory::update(const std::optional<protocol::Routes>& routes) {
   self_ = routes->self;
   home_ = renumbered(routes->home);
   orders_across_shards_ = routes->orders_across_shards;
-  retries_writes_ = routes->writes_get_ids;
   idle_timeout_ms_ = routes->idle_timeout_s * 1000;
   for (const auto& [shard, term, leader] : routes->shards) others_[shard] = {term, leader};
   others_.erase(self_);

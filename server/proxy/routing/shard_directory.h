@@ -44,7 +44,6 @@ class ShardDirectory {
   // Returns the leaders of all shards except this node's.
   [[nodiscard]] const std::map<ShardId, Leader>& others() const { return others_; }
   [[nodiscard]] bool orders_across_shards() const { return orders_across_shards_; }
-  [[nodiscard]] bool retries_writes() const { return retries_writes_; }
   [[nodiscard]] std::uint64_t idle_timeout_ms() const { return idle_timeout_ms_; }
 
  private:
@@ -53,7 +52,6 @@ class ShardDirectory {
   ShardId self_ = kOwnShard;
   ShardId home_ = kOwnShard;
   bool orders_across_shards_ = true;
-  bool retries_writes_ = false;
   std::uint64_t idle_timeout_ms_ = 0;
   std::map<ShardId, Leader> others_;
   std::vector<ShardId> owners_;

@@ -33,7 +33,6 @@ class NodeRelays final : public Node::Relays, private proxy::Host {
   [[nodiscard]] Settings settings() const override { return {}; }
   [[nodiscard]] std::uint64_t now_ms() const override { return schedule_.now_us() / 1000; }
   [[nodiscard]] std::uint64_t now_us() const override { return schedule_.now_us(); }
-  [[nodiscard]] std::uint64_t wall_ms() const override { return kWallAtStart_ms + now_ms(); }
   [[nodiscard]] std::uint64_t random_number() override { return 0; }
   [[nodiscard]] std::uint64_t free_memory() override { return ~std::uint64_t{0}; }
   void log(proxy::LogLevel, const std::string&) override {}

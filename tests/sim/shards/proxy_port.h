@@ -41,7 +41,6 @@ class ProxyPort final : public ClientPort, private proxy::Host, private Node::Ow
   [[nodiscard]] Settings settings() const override;
   [[nodiscard]] std::uint64_t now_ms() const override { return schedule_.now_us() / 1000 + 1; }
   [[nodiscard]] std::uint64_t now_us() const override { return schedule_.now_us(); }
-  [[nodiscard]] std::uint64_t wall_ms() const override { return kWallAtStart_ms + now_ms(); }
   [[nodiscard]] std::uint64_t random_number() override { return random_.next(); }
   [[nodiscard]] std::uint64_t free_memory() override { return ~std::uint64_t{0}; }
   void log(proxy::LogLevel level, const std::string& line) override {
