@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "server/proxy/legacy/dialect.h"
+#include "server/proxy/client/reply_kinds.h"
 #include "server/proxy_protocol/notes.h"
 #include "server/proxy_protocol/refusals.h"
 #include "server/proxy_protocol/replies.h"
@@ -54,18 +54,14 @@ TEST(ProtocolTest, RepliesAndNotesOfOtherReleasesMayHaveFewerOrMoreFields) {
   EXPECT_EQ(parse_simple<Challenge>("+CHALLENGE x\r\n").value().offer, "");
   EXPECT_FALSE(parse_simple<Challenge>("+CHALLENGE x LINK\r\n").value().has_extended_frames);
   EXPECT_EQ(parse_simple<SessionBegun>("+SESSION 1 2 3 0 1 9 later\r\n").value().ticket, 9U);
-  const Note note(encode_note(note::Watched{4, 5}));
-  EXPECT_EQ(note.as<note::Watched>().value().expiry_ms, 5U);
+  const Note note(to_aggregate('>', kNoteTag, note::Rank{4}, "later"));
+  EXPECT_EQ(note.as<note::Rank>().value().rank, 4U);
   EXPECT_FALSE(note.as<note::Verified>());
 }
 
 TEST(ProtocolTest, OnlyTheMarkMakesAClusterDownARedirect) {
-  const proxy::Dialect present = proxy::Dialect::of("+", {.version = Attached::kMarksOnlyRedirects});
-  EXPECT_TRUE(present.is_redirect("|0\r\n-CLUSTERDOWN The shard has any text\r\n"));
-  EXPECT_FALSE(present.is_redirect("-CLUSTERDOWN Any other text\r\n"));
-  const proxy::Dialect older = proxy::Dialect::of("+", {.version = Attached::kOnLink});
-  EXPECT_FALSE(older.is_redirect("|0\r\n-CLUSTERDOWN Hash slot not served\r\n"));
-  EXPECT_TRUE(older.is_redirect("|0\r\n-CLUSTERDOWN The cluster is down\r\n"));
+  EXPECT_TRUE(proxy::is_redirect("|0\r\n-CLUSTERDOWN The shard has any text\r\n"));
+  EXPECT_FALSE(proxy::is_redirect("-CLUSTERDOWN Any other text\r\n"));
 }
 
 }  // namespace

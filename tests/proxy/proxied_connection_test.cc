@@ -211,6 +211,17 @@ TEST_P(ProxiedConnectionTest, ALeaderChangeFlushesTheClientCache) {
   EXPECT_EQ(output(), ">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
+TEST_P(ProxiedConnectionTest, ALeaderWithAnOlderProtocolGetsNoRequest) {
+  ask({"INCR", "x"});
+  for (const std::string& reply : {std::string(":7\r\n"), simple_reply(protocol::Attached{.term = 7, .version = 3})}) {
+    proxied_.connected();
+    proxied_.from_leader(reply);
+    EXPECT_TRUE(proxied_.wants_another());
+    EXPECT_EQ(proxied_.to_leader(), "");
+    EXPECT_TRUE(proxied_.handshake().down_reason().contains("0.6.0"));
+  }
+}
+
 TEST_P(ProxiedConnectionTest, AClientAsksForItsIdAgainAndIsClosedIfThatStaysTaken) {
   connect(cluster_.leader);
   settle();

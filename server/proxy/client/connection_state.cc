@@ -22,7 +22,6 @@ using commands::equals_ignoring_case;
 // exceeded kTransactionMax or kOptionRequestsMax is closed. If it has exceeded kWatchMax, its next EXEC runs nothing.
 constexpr std::size_t kWatchMax = std::size_t{1} << 20;
 constexpr std::size_t kOptionRequestsMax = 1024;
-constexpr std::size_t kNeverDescribed = SIZE_MAX / 2;
 
 bool may_change_state(const commands::Command& command) {
   constexpr std::uint32_t kCategories =
@@ -110,7 +109,6 @@ void ConnectionState::run(const commands::Command& command, Arguments arguments)
     case CommandId::kHello:
       return hello(arguments);
     case CommandId::kSelect:
-      if (watch_.active && arguments[1] != (database_.empty() ? "0" : database_)) watch_.portable = false;
       database_ = arguments[1];
       return;
     case CommandId::kReset:
@@ -125,7 +123,7 @@ void ConnectionState::run(const commands::Command& command, Arguments arguments)
       if (transaction_.open) end_transaction();
       return;
     case CommandId::kWatch:
-      return watch(arguments);
+      return watch();
     case CommandId::kUnwatch:
       watch_ = {};
       return;
@@ -183,8 +181,6 @@ void ConnectionState::client(const commands::Command& command, Arguments argumen
     track(arguments);
   } else if (command.id == CommandId::kClientCaching) {
     caching_ = resp::encode_request(arguments);
-  } else if (command.id == CommandId::kClientId || command.id == CommandId::kClientInfo) {
-    knows_its_id_ = true;
   } else if (command.id == CommandId::kClientCapa) {
     if (has_word(arguments, "redirect")) settings_["capa"] = resp::encode_request({"CLIENT", "CAPA", "REDIRECT"});
   } else if (command.id == CommandId::kClientImportSource) {
@@ -215,24 +211,19 @@ void ConnectionState::remember(std::vector<std::string>& requests, std::string r
   incomplete_ = true;
 }
 
-void ConnectionState::watch(Arguments arguments) {
+void ConnectionState::watch() {
   if (transaction_.open) return;
   watch_.active = true;
   ++watch_.undescribed;
-  watch_.portable = watch_.portable && watch_.requests.size() <= kWatchMax;
-  if (!watch_.portable) return;
-  watch_.requests += resp::encode_request(arguments);
-  ++watch_.count;
 }
 
-// As in Redis, RESET keeps the library's name and version, the client's capabilities, and its id.
+// As in Redis, RESET keeps the library's name and version and the client's capabilities.
 void ConnectionState::reset() {
   ConnectionState fresh;
   fresh.settings_ = std::move(settings_);
   std::erase_if(fresh.settings_,
                 [](const auto& setting) { return !setting.first.starts_with("lib-") && setting.first != "capa"; });
   fresh.replication_ = std::move(replication_);
-  fresh.knows_its_id_ = knows_its_id_;
   fresh.gets_login_tickets_ = gets_login_tickets_;
   fresh.receives_invalidations_ = receives_invalidations_;
   fresh.skips_this_ = skips_this_;
@@ -286,12 +277,6 @@ void ConnectionState::forget_id() {
 
 // ---- Notes: push messages from the leader to the proxy
 
-void ConnectionState::watched_at(std::uint64_t index, std::uint64_t expiry_ms) {
-  if (!watch_.active) return;
-  if (!watch_.index) watch_.index = index;
-  if (expiry_ms != 0 && (watch_.expiry_ms == 0 || expiry_ms < watch_.expiry_ms)) watch_.expiry_ms = expiry_ms;
-}
-
 void ConnectionState::describe_watches(std::string_view description) {
   if (watch_.undescribed == 0 || watch_.description.size() + description.size() > kWatchMax) return;
   --watch_.undescribed;
@@ -299,7 +284,7 @@ void ConnectionState::describe_watches(std::string_view description) {
 }
 
 void ConnectionState::break_watch() {
-  watch_ = {.broken = watch_.broken || watch_.active, .requests = {}, .index = {}};
+  watch_ = {.broken = watch_.broken || watch_.active};
 }
 
 // ---- Queries
@@ -396,7 +381,7 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
 
 std::vector<ConnectionState::Step> ConnectionState::rebuild_after_deferral() {
   std::vector<Step> steps;
-  restore_watches({.knows_watches = true}, steps);
+  restore_watches({}, steps);
   restore_preparation(steps);
   return steps;
 }
@@ -406,14 +391,8 @@ void ConnectionState::restore_watches(const Move& move, std::vector<Step>& steps
     add_step(steps, protocol::encode(request), 1, Step::Kind::kWatchCheck);
   };
   if (!is_watching()) return;
-  if (!watch_.broken && move.knows_watches && watch_.undescribed == 0) {
+  if (!watch_.broken && watch_.undescribed == 0) {
     return add_check(protocol::RestoreWatches{watch_.description, watch_.verified});
-  }
-  if (!watch_.broken && move.repeats_watches && watch_.portable && watch_.index) {
-    add_step(steps, watch_.requests, watch_.count);
-    // The leader's notes about the repeated WATCH would forget the time before it.
-    watch_.undescribed = kNeverDescribed;
-    return add_check(protocol::CheckWatched{*watch_.index, watch_.expiry_ms});
   }
   break_watch();
   if (move.reports_lost_watches) add_check(protocol::CheckWatched{});

@@ -45,10 +45,8 @@ class ConnectionState {
   };
   // Describes a move of the connection to another leader, for `rebuild`.
   struct Move {
-    bool knows_watches = false;    // the leader has CLIENT PROXIED WATCHES
-    bool repeats_watches = false;  // otherwise: WATCH can be repeated, as after a transfer at release 0.4.0
-    bool reports_lost_watches = false;
-    std::string after_login = {};  // a request that must precede the rest of the state
+    bool reports_lost_watches = false;  // so that the leader stores the abort of EXEC under its CLIENT ONCE id
+    std::string after_login = {};       // a request that must precede the rest of the state
     // For a subscriber: a protocol::SetPosition, CheckMissed and ReplayMessages. Each may be empty.
     std::string set_position = {};
     std::string check_missed = {};
@@ -76,7 +74,6 @@ class ConnectionState {
     login_ticket_ = {std::string(user), std::string(ticket)};
     gets_login_tickets_ = true;
   }
-  void watched_at(std::uint64_t index, std::uint64_t expiry_ms);
   void describe_watches(std::string_view description);
   void watches_verified(std::uint64_t index) { watch_.verified = index; }
   void break_watch();
@@ -88,7 +85,6 @@ class ConnectionState {
   [[nodiscard]] bool logged_in() const { return !login_.empty(); }
   [[nodiscard]] bool has_login_ticket() const { return !login_ticket_.ticket.empty(); }
   [[nodiscard]] bool gets_login_tickets() const { return gets_login_tickets_; }
-  [[nodiscard]] bool knows_its_id() const { return knows_its_id_; }
   // Returns true if CLIENT REPLY suppresses the reply to the current request.
   [[nodiscard]] bool muted() const { return replies_off_ || skips_this_; }
   [[nodiscard]] bool subscribed() const;
@@ -121,10 +117,8 @@ class ConnectionState {
 
   // Returns true if this connection's reads depend only on its user, protocol and database.
   [[nodiscard]] bool reads_plainly() const;
-  // Returns the size of the transaction and WATCH requests that are kept for `rebuild`. Names are not counted.
-  [[nodiscard]] std::size_t memory() const {
-    return transaction_.requests.size() + watch_.requests.size() + watch_.description.size();
-  }
+  // Returns the size of the transaction and the watched keys that are kept for `rebuild`. Names are not counted.
+  [[nodiscard]] std::size_t memory() const { return transaction_.requests.size() + watch_.description.size(); }
 
   // ---- A change of leader
   [[nodiscard]] bool can_rebuild() const;
@@ -183,21 +177,13 @@ class ConnectionState {
     std::string description = {};
     std::size_t undescribed = 0;
     std::uint64_t verified = 0;  // the keys of the leader's shard are unchanged up to this log index
-
-    // The remaining fields serve if a leader runs release 0.4.0.
-    // WATCH can be replayed: `requests` is complete, and all its keys are in the selected database.
-    bool portable = true;
-    std::size_t count = 0;
-    std::string requests;
-    std::optional<std::uint64_t> index;  // the log index at which the first key was watched
-    std::uint64_t expiry_ms = 0;         // the earliest expiry time of a watched key; 0: none
   };
 
   [[nodiscard]] std::vector<std::string_view> event_subscriptions(Kind kind) const;
   void hello(Arguments arguments);
   void client(const commands::Command& command, Arguments arguments);
   void track(Arguments arguments);
-  void watch(Arguments arguments);
+  void watch();
   void restore_watches(const Move& move, std::vector<Step>& steps);
   void restore_preparation(std::vector<Step>& steps) const;
   void reset();
@@ -220,7 +206,6 @@ class ConnectionState {
   bool monitors_ = false;
   bool no_touch_ = false;
   bool import_source_ = false;
-  bool knows_its_id_ = false;
   bool incomplete_ = false;  // the connection may have state that this object does not know
   bool is_deferred_ = false;
 

@@ -16,7 +16,6 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 
 std::string Handshake::begin(std::optional<InterruptedWait> wait) {
   pending_ = true;
-  dialect_ = {.has_client_once = dialect_.has_client_once, .sends_notes = dialect_.sends_notes};
   wait_ = wait;
   if (!wait) wait.emplace();
   protocol::AttachClient client{.client_id = client_id_, .waited_ms = wait->waited_ms, .rank = wait->rank};
@@ -43,21 +42,18 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   const bool is_redirect = is_down || refusal == protocol::Refusal::kMoved;
   if (is_redirect || refusal == protocol::Refusal::kLoading || id_conflict || outdated) return Outcome::kTryAnother;
   if (reply.front() == '-') return Outcome::kRejected;
-  return accept(reply, state);
+  const std::optional<protocol::Attached> attached = protocol::parse_simple<protocol::Attached>(reply);
+  if (attached && attached->version >= protocol::Attached::kWithPositions) return accept(*attached, state);
+  down_reason_ = "The leader does not speak the proxy protocol of release 0.6.0";
+  return Outcome::kTryAnother;
 }
 
-Handshake::Outcome Handshake::accept(std::string_view reply, const ConnectionState& state) {
-  // The reply to the basic handshake is the term as an integer.
-  const protocol::Attached attached = protocol::from_line<protocol::Attached>(reply.substr(1)).value();
-  const bool had_id = std::exchange(dialect_, Dialect::of(reply, attached)).sends_notes;
-  const bool kept_id = had_id && dialect_.sends_notes;
-  const bool closed_on_purpose =
-      std::exchange(closed_by_leader_, false) && dialect_.has_client_once && attached.term == term_;
+Handshake::Outcome Handshake::accept(const protocol::Attached& attached, const ConnectionState& state) {
+  const bool closed_on_purpose = std::exchange(closed_by_leader_, false) && attached.term == term_;
   term_ = attached.term;
   id_conflicts_ = 0;
   if (closed_on_purpose) return Outcome::kDismissed;
-  if (!state.can_rebuild() || (!kept_id && state.knows_its_id())) return Outcome::kStateLost;
-  if (!dialect_.sends_notes) return Outcome::kAccepted;
+  if (!state.can_rebuild()) return Outcome::kStateLost;
   client_id_ = attached.client_id;
   ticket_ = resp::parse_uint64(attached.credential.value_or("")).value_or(0);
   // As in Redis, a client that connected while no password was required must stay authenticated when one is set.

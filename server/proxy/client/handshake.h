@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "server/proxy/client/connection_state.h"
-#include "server/proxy/legacy/dialect.h"
+#include "server/proxy_protocol/replies.h"
 
 namespace redraft::proxy {
 
@@ -21,7 +21,7 @@ struct ClientOrigin {
 };
 
 // Performs the CLIENT PROXIED handshake with each successive leader of one client, and remembers the results: the
-// client's id, the leader's term and the leader's release (docs/internals/proxy-protocol.md#the-handshake-of-a-stream).
+// client's id and the leader's term (docs/internals/proxy-protocol.md#the-handshake-of-a-stream).
 class Handshake {
  public:
   // A blocking command that was interrupted by a change of leader, and that the next leader continues.
@@ -59,21 +59,19 @@ class Handshake {
   [[nodiscard]] bool pending() const { return pending_; }
   // Returns the last node's reason for having no leader, if it has given one.
   [[nodiscard]] const std::string& down_reason() const { return down_reason_; }
-  [[nodiscard]] bool sends_address() const { return dialect_.has_sessions && !origin_.peer.empty(); }
+  [[nodiscard]] bool sends_address() const { return !origin_.peer.empty(); }
   // These describe the node that last accepted a handshake. The term is 0 until one has.
   [[nodiscard]] std::uint64_t term() const { return term_; }
   [[nodiscard]] bool needs_no_password() const { return needs_no_password_; }
-  [[nodiscard]] const Dialect& dialect() const { return dialect_; }
 
  private:
-  [[nodiscard]] Outcome accept(std::string_view reply, const ConnectionState& state);
+  [[nodiscard]] Outcome accept(const protocol::Attached& attached, const ConnectionState& state);
 
   ClientOrigin origin_;
   bool pending_ = false;
   std::optional<InterruptedWait> wait_;
   std::string down_reason_;
   bool closed_by_leader_ = false;
-  Dialect dialect_;
   bool needs_no_password_ = false;
   std::uint32_t id_conflicts_ = 0;
   std::uint64_t term_ = 0;

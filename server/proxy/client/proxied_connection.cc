@@ -60,7 +60,7 @@ void ProxiedConnection::end_session() {
 bool ProxiedConnection::sent_all() const {
   const bool none_is_left = (may_send() && !stream_.held_back && !stream_.throttled) ||
                             (sent_is_stale_ && !settling() && requests_.unsent().empty());
-  return client_.half_closed() && none_is_left && stream_.output.empty() && !session_.may_defer();
+  return client_.half_closed() && none_is_left && stream_.output.empty() && !session_.active();
 }
 
 bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
@@ -133,16 +133,9 @@ void ProxiedConnection::set_client_unread(bool unread) {
 
 // No request of the client is sent before the leader has accepted its user and its database.
 bool ProxiedConnection::may_send() const {
-  if (!queue_.empty() && is_unsupported_id(queue_.back())) return false;
   if (session_.needs_begin() && stream_.ahead == 0) return false;
   return open() && !client_.closing() && !client_.stopped() && stream_.steps.empty() && !settling() &&
          !sent_is_stale_ && stream_.mode != Stream::Mode::kAwaitsReplication && !awaits_router();
-}
-
-// Returns true for a CLIENT ONCE sent to a leader of release 0.1.0. Such a leader rejects it and would run the next
-// command without the idempotency key, so the proxy sends nothing more and closes the connection after the error.
-bool ProxiedConnection::is_unsupported_id(const Request& request) const {
-  return !handshake_.dialect().has_client_once && request.command->id == CommandId::kClientOnce && !request.queued;
 }
 
 void ProxiedConnection::send_requests() {
@@ -158,7 +151,7 @@ void ProxiedConnection::send_requests() {
   // The session's preface goes before the first request of which the leader has nothing yet.
   std::size_t preface_at = std::string::npos;
   // A deferred request is followed by RETRY, which the leader could not parse after an incomplete or malformed request.
-  const auto sends_only_whole = [this] { return session_.may_defer() && !queue_.empty(); };
+  const auto sends_only_whole = [this] { return session_.active() && !queue_.empty(); };
   bool whole = true;
   while (whole && may_send()) {
     if (stream_.ahead == 0) preface_at = std::min(preface_at, stream_.output.size());
@@ -347,8 +340,7 @@ void ProxiedConnection::take(std::string_view reply) {
   if (position_.expects_message()) return push(reply);
   if (reply.front() == protocol::kPositionType) return position_.on_line(reply);
   if (stream_.paused && !is_note(reply) && !is_push(reply)) stream_.paused = false;
-  const bool may_be_error = reply.front() == '-' || protocol::has_mark(reply);
-  if (may_be_error && protocol::refusal_in(own_error_in(reply)) == protocol::Refusal::kClosed) {
+  if (protocol::has_mark(reply) && protocol::refusal_in(reply) == protocol::Refusal::kClosed) {
     client_.close(CloseReason::kClosedByNode);
   } else if (is_note(reply)) {
     on_note(protocol::Note(reply));
@@ -377,24 +369,12 @@ bool ProxiedConnection::is_push(std::string_view reply) const {
          protocol::first_element(reply).ends_with("message");
 }
 
-// Returns the error in a reply that the node itself has made, or an empty string. An older release marks only a few of
-// those, so any of its errors counts.
-std::string_view ProxiedConnection::own_error_in(std::string_view reply) const {
-  if (reply.front() == '-') return handshake_.dialect().marks_refusals ? std::string_view() : reply;
-  return protocol::has_mark(reply) ? without_mark(reply) : std::string_view();
-}
-
 // Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
-// A script can return any error, even after writing, so an older release marks the redirects of scripts.
 bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
-  const std::string_view error = own_error_in(reply);
-  if (error.empty()) return false;
-  if (is_misrouted(reply)) return !routed_;  // the next connection will be handed over to a router
-  if (handshake_.dialect().is_redirect(reply)) {
-    return error.size() < reply.size() || !handshake_.dialect().has_client_once ||
-           !commands::is_script_call(*request.command);
-  }
-  if (!is_in_doubt(error)) return false;
+  if (!protocol::has_mark(reply)) return false;  // a script can return any error, even after writing
+  if (is_misrouted(reply)) return !routed_;      // the next connection will be handed over to a router
+  if (is_redirect(reply)) return true;
+  if (!is_in_doubt(reply)) return false;
   // A read that goes through the log can get INDOUBT too. A second one in a term is final.
   const bool session_tells = session_.active() && (request.recorded || (!request.in_doubt && !request.queued));
   return session_tells ? oldest_.doubted_term != term() : resends_by_id(request);
@@ -426,7 +406,6 @@ bool ProxiedConnection::answer_front(std::string_view reply) {
   end_output(stream_.long_reply == Stream::LongReply::kNone ? Output::Kind::kReply : Output::Kind::kPart);
   client_.answered(request.size, commands::may_block(*request.command) && !request.queued);
   if (request.command->id == CommandId::kQuit && !verdict.failed) client_.close(CloseReason::kClientLeft);
-  if (is_unsupported_id(request)) client_.close(CloseReason::kOldRelease);
   if (asks_for_stream(*request.command)) stream_.cancel_replication();
   requests_.mark_answered(request.size);
   queue_.pop_front();
@@ -494,8 +473,6 @@ void ProxiedConnection::on_note(const protocol::Note& note) {
   } else if (const auto retry = note.as<RetryAs>(); retry && about_oldest) {
     oldest_.retry_as = retry->request;
     oldest_.blocked = true;
-  } else if (const auto watched = note.as<Watched>()) {
-    answered_.watched_at(watched->index, watched->expiry_ms);
   } else if (const auto watches = note.as<Watches>()) {
     answered_.describe_watches(watches->description);
   } else if (const auto verified = note.as<Verified>()) {

@@ -310,7 +310,6 @@ class ProxiedConnection {
   [[nodiscard]] bool oldest_may_block() const {
     return !queue_.empty() && commands::may_block(*queue_.front().command) && !queue_.front().queued;
   }
-  [[nodiscard]] bool is_unsupported_id(const Request& request) const;
   [[nodiscard]] std::string_view next_to_parse();
   [[nodiscard]] std::size_t size_of_long_request() const;
   [[nodiscard]] std::size_t collected_max() const;
@@ -325,7 +324,6 @@ class ProxiedConnection {
   void show(std::string_view reply);
   void take(std::string_view reply);
   [[nodiscard]] bool is_push(std::string_view reply) const;
-  [[nodiscard]] std::string_view own_error_in(std::string_view reply) const;
   [[nodiscard]] bool refuses(const Request& request, std::string_view reply) const;
   [[nodiscard]] bool answer_front(std::string_view reply);
   void push(std::string_view message);

@@ -46,14 +46,12 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
 }
 
 void ProxiedConnection::rebuild() {
-  ConnectionState::Move move{.knows_watches = handshake_.dialect().restores_watches,
-                             .repeats_watches = handshake_.dialect().sends_notes && departure_ != Departure::kLost};
-  move.reports_lost_watches = routed_ && handshake_.dialect().sends_notes && authenticated();
+  ConnectionState::Move move{.reports_lost_watches = routed_ && authenticated()};
   resume_messages(move);
   if (routed_ && authenticated()) move.after_login = ids_.announcement(answered_, requests_.unanswered());
   if (handshake_.sends_address()) send_step({.request = handshake_.address_request(), .kind = Step::Kind::kMayFail});
   for (Step& step : answered_.rebuild(move)) send_step(std::move(step));
-  session_.connected(handshake_.dialect());  // `send_requests` begins it, as the last step
+  session_.connected();  // `send_requests` begins it, as the last step
   if (stream_.steps.empty()) finish_rebuild();
 }
 
@@ -63,7 +61,7 @@ void ProxiedConnection::send_step(Step step) {
 }
 
 void ProxiedConnection::on_step_reply(std::string_view reply) {
-  if (is_misrouted(reply) || handshake_.dialect().is_redirect(reply)) {
+  if (is_misrouted(reply) || is_redirect(reply)) {
     if (is_misrouted(reply)) answered_.break_watch();  // a watched key has moved to another shard
     note_leader(reply);
     return leave_leader();

@@ -53,7 +53,7 @@ void ProxiedConnection::note_cut_off() {
 // Returns true while the proxy may have to resend requests of a client that has half-closed its connection. The leader
 // must still learn soon that a blocked client has gone, or it would pop an element for it.
 bool ProxiedConnection::must_stay_writable() const {
-  if (!session_.may_defer() || queue_.empty()) return false;
+  if (!session_.active() || queue_.empty()) return false;
   if (!oldest_may_block()) return true;
   const bool is_last = queue_.size() == 1 && requests_.unsent().empty();
   return !is_last && !oldest_.blocked && now_ms_ < oldest_.since_ms + kSurelyBlocked_ms;
@@ -224,13 +224,12 @@ void ProxiedConnection::leave_leader() {
 
 // Adds the requests with which a subscriber continues at a new leader.
 void ProxiedConnection::resume_messages(ConnectionState::Move& move) {
-  const Dialect& leader = handshake_.dialect();
-  if (!answered_.subscribed() || !leader.has_positions) position_ = {};
+  if (!answered_.subscribed()) position_ = {};
   protocol::ReplayMessages replay;
   const std::uint64_t waiting_since_ms = std::max(waiting_since_ms_, oldest_.since_ms);
   auto parser = resp::RequestParser::without_limits();
-  if (leader.has_positions && now_ms_ >= waiting_since_ms + kUsualHandshakeMax_ms &&
-      begins_with_request(parser, requests_.unanswered()) && command_of(parser.arguments()).changes_subscriptions()) {
+  if (now_ms_ >= waiting_since_ms + kUsualHandshakeMax_ms && begins_with_request(parser, requests_.unanswered()) &&
+      command_of(parser.arguments()).changes_subscriptions()) {
     replay.changes_waited_ms = now_ms_ - waiting_since_ms;
     if (!answered_.subscribed()) position_.begin_at(waiting_since_ms + 1);
   }
@@ -239,10 +238,8 @@ void ProxiedConnection::resume_messages(ConnectionState::Move& move) {
     move.replay = protocol::encode(replay);
     stream_.replay_is_paused = replay.changes_waited_ms.has_value();
   }
-  std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
-  if (!question || !answered_.subscribed() || !leader.sends_notes) return;
-  if (!leader.marks_refusals) question->bytes_received.reset();
-  move.check_missed = protocol::encode(*question);
+  const std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
+  if (question && answered_.subscribed()) move.check_missed = protocol::encode(*question);
 }
 
 // The session begins again, because the leader has numbered a request that the session does not know.

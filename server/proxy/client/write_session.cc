@@ -19,8 +19,6 @@ namespace redraft::proxy {
 namespace {
 
 constexpr std::size_t kWindowMin = 2;
-// A leader of release 0.4.0 stores replies without a limit, so it gets few writes at a time.
-constexpr std::size_t kWindowWithoutBudget = 16;
 // Replies are confirmed together with the next write, or alone once they exceed this size.
 constexpr std::size_t kUnconfirmedBytesMax = store::SessionTable::kAllowance;
 constexpr std::size_t kBytesPerReply = 32;
@@ -35,29 +33,26 @@ bool names_several_slots(const commands::Command& command, std::span<const std::
   return std::ranges::adjacent_find(positions, std::not_equal_to(), slot_at) != positions.end();
 }
 
+// A read of several shards is never logged.
+WriteSession::Kind kind_of_read(const commands::Command& command, std::span<const std::string_view> arguments,
+                                bool routed) {
+  const bool may_span_shards =
+      routed && (command.reach == commands::Reach::kKeyspace || names_several_slots(command, arguments));
+  return may_span_shards ? WriteSession::Kind::kRepeatable : WriteSession::Kind::kRead;
+}
+
 }  // namespace
 
 // ---- Beginning and ending
 
-void WriteSession::connected(const Dialect& leader) {
-  offered_ = needs_begin_ = leader.has_sessions;
-  leader_has_positions_ = leader.has_positions;
-  leader_measures_reads_ = leader.measures_reads;
-  awaits_forwarding_ = awaits_forwarding_ && leader.has_positions;
-}
-
 std::string WriteSession::begin_request(bool misrouted) {
   active_ = needs_begin_ = false;
-  protocol::BeginSession request{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
-                                 .previous_term = term_,
-                                 .previous_connection = connection_,
-                                 .misrouted = misrouted,
-                                 .ticket = ticket_};
-  if (leader_has_positions_) {
-    request.ticket = ticket_.value_or(0);
-    request.awaits_forwarding = awaits_forwarding_;
-  }
-  return protocol::encode(request);
+  return protocol::encode(protocol::BeginSession{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
+                                                 .previous_term = term_,
+                                                 .previous_connection = connection_,
+                                                 .misrouted = misrouted,
+                                                 .ticket = ticket_.value_or(0),
+                                                 .awaits_forwarding = awaits_forwarding_});
 }
 
 void WriteSession::on_step_reply(std::string_view reply) {
@@ -67,7 +62,6 @@ void WriteSession::on_step_reply(std::string_view reply) {
   connection_ = begun->connection;
   began_ = answered_ = begun->last_request;
   leader_renames_ = begun->renames_commands;
-  leader_defers_ = begun->may_defer;
   leader_logs_publish_ = begun->logs_publish.value_or(false);
   ticket_ = begun->ticket != 0U ? begun->ticket : std::nullopt;
   active_ = term_ != 0 && offered_;
@@ -107,14 +101,14 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, std::
   if (command.where == commands::Where::kForward) return leader_logs_publish_ ? Kind::kLogged : Kind::kUnrecorded;
   if (command.id == kExec) {
     if (state.exec_writes()) return state.transaction_has_script() ? Kind::kUndecided : Kind::kLogged;
-    return leader_measures_reads_ && !state.discards_exec() ? Kind::kRead : Kind::kRepeatable;
+    return state.discards_exec() ? Kind::kRepeatable : Kind::kRead;
   }
   if (prepares(command) && command.id != kWatch) return Kind::kPredictable;
   // An unknown name may stand for any command, even SHUTDOWN, if the leader renames commands.
   if (&command == &kUnknownCommand) return leader_renames_ ? Kind::kUnrecorded : Kind::kLogged;
   if (is_repeatable(command) && command.id != kQuit) {  // QUIT ends the session
-    const bool may_be_logged = leader_measures_reads_ && commands::may_repeat_on_all_nodes(command) &&
-                               !(command.id == kXread && commands::xread_blocks(arguments));
+    const bool may_be_logged =
+        commands::may_repeat_on_all_nodes(command) && !(command.id == kXread && commands::xread_blocks(arguments));
     return may_be_logged ? kind_of_read(command, arguments, routed) : Kind::kRepeatable;
   }
   const bool is_logged = command.where == commands::Where::kLeader && !command.is(commands::kAdmin) &&
@@ -123,17 +117,8 @@ WriteSession::Kind WriteSession::kind_of(const commands::Command& command, std::
   return is_logged ? Kind::kLogged : Kind::kUnrecorded;
 }
 
-// A read of several shards is never logged. A leader of release 0.4.0 would log a read of any size.
-WriteSession::Kind WriteSession::kind_of_read(const commands::Command& command,
-                                              std::span<const std::string_view> arguments, bool routed) const {
-  const bool may_span_shards =
-      routed && (command.reach == commands::Reach::kKeyspace || names_several_slots(command, arguments));
-  return may_span_shards || !leader_defers_ ? Kind::kRepeatable : Kind::kRead;
-}
-
 // Waiting for replies costs less than the deferral that follows when they use up the session's budget.
 bool WriteSession::window_is_full(std::size_t in_flight) const {
-  if (!leader_defers_) return in_flight >= kWindowWithoutBudget;
   return in_flight >= window_ || (in_flight >= kWindowMin && in_flight * mean_reply_bytes_ > kRepliesInFlightBytes);
 }
 
@@ -151,7 +136,7 @@ bool WriteSession::admit(const commands::Command& command, Kind kind, std::size_
     if (window_is_full(in_flight) || (paused_ && !is_begun)) return false;
     if (kind == Kind::kUndecided && !runs_alone) {
       // A later write is not held back for the script, so it would be deferred unless the script is logged.
-      if (sent_write_ > answered_ && leader_measures_reads_) ++write_;
+      if (sent_write_ > answered_) ++write_;
       has_new_script_ = true;
     }
     sent_write_ = number;
@@ -171,7 +156,7 @@ bool WriteSession::admit(const commands::Command& command, Kind kind, std::size_
 }
 
 void WriteSession::answered(const commands::Command& command, std::string_view reply) {
-  const bool may_be_stored = ++answered_ <= write_ || (!leader_defers_ && reply.starts_with('-'));
+  const bool may_be_stored = ++answered_ <= write_;
   const std::size_t stored_bytes = may_be_stored ? reply.size() : 0;
   unconfirmed_bytes_ += kBytesPerReply + stored_bytes;
   mean_reply_bytes_ = (15 * mean_reply_bytes_ + std::min(stored_bytes, kRepliesInFlightBytes)) / 16;
@@ -182,7 +167,7 @@ void WriteSession::answered(const commands::Command& command, std::string_view r
 
 // Stored replies come before any long reply that is not stored, since the leader logs nothing after an unconfirmed one.
 bool WriteSession::awaits_stored_reply() const {
-  return may_defer() && sent_write_ > answered_ && bytes_since_write_ <= store::SessionTable::kSessionBudget;
+  return active_ && sent_write_ > answered_ && bytes_since_write_ <= store::SessionTable::kSessionBudget;
 }
 
 std::string WriteSession::take_preface(bool confirms_all) {
@@ -194,9 +179,7 @@ std::string WriteSession::take_preface(bool confirms_all) {
   has_new_script_ = false;
   if (!logs_reads && unconfirmed_bytes_ <= (confirms_all || writes_until != 0 ? 0 : kUnconfirmedBytesMax)) return {};
   unconfirmed_bytes_ = 0;
-  protocol::Seen seen{answered_, writes_until};
-  if (leader_measures_reads_) seen.sure_writes_until = sure_write_;
-  return protocol::encode(seen);
+  return protocol::encode(protocol::Seen{answered_, writes_until, sure_write_});
 }
 
 }  // namespace redraft::proxy

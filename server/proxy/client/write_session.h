@@ -11,7 +11,6 @@
 
 #include "server/commands/command.h"
 #include "server/proxy/client/connection_state.h"
-#include "server/proxy/legacy/dialect.h"
 
 namespace redraft::proxy {
 
@@ -34,7 +33,7 @@ class WriteSession {
 
   // ---- Beginning and ending
   // Call it when the connection's state has been sent to a leader.
-  void connected(const Dialect& leader);
+  void connected() { offered_ = needs_begin_ = true; }
   // Call it when the leader has announced a new term or feature level.
   void renew() { needs_begin_ = offered_; }
   void set_wanted(bool wanted) {
@@ -46,9 +45,8 @@ class WriteSession {
   [[nodiscard]] std::string begin_request(bool misrouted);
   // Takes the reply to `begin_request`, and ignores other replies.
   void on_step_reply(std::string_view reply);
+  // Returns true if the leader keeps a session. It may then answer a request with -DEFERRED.
   [[nodiscard]] bool active() const { return active_; }
-  // Returns true if the leader may answer a request with -DEFERRED.
-  [[nodiscard]] bool may_defer() const { return active_ && leader_defers_; }
   // Call it for -DEFERRED, with the oldest unanswered request. The session begins again, which confirms all replies.
   void deferred(const commands::Command& oldest);
   // Call it when the connection to the leader ends.
@@ -89,8 +87,6 @@ class WriteSession {
     std::size_t requests_left = 0;
   };
 
-  [[nodiscard]] Kind kind_of_read(const commands::Command& command, std::span<const std::string_view> arguments,
-                                  bool routed) const;
   [[nodiscard]] bool window_is_full(std::size_t in_flight) const;
 
   bool wanted_ = true;
@@ -98,9 +94,6 @@ class WriteSession {
   bool active_ = false;
   bool needs_begin_ = false;
   bool leader_renames_ = false;
-  bool leader_defers_ = false;
-  bool leader_has_positions_ = false;
-  bool leader_measures_reads_ = false;
   bool leader_logs_publish_ = false;
   bool awaits_forwarding_ = false;
   bool paused_ = false;

@@ -10,7 +10,7 @@
 namespace redraft::proxy {
 
 // The time during which messages could not reach a client. The next leader uses it to guess whether a subscriber has
-// missed a message that has no position: with `proxy-publish relay`, or during an upgrade.
+// missed a message that has no position: with `proxy-publish relay`, or while the disk is full.
 class MessageGap {
  public:
   void received(std::size_t bytes) { stream_bytes_ += bytes; }
