@@ -1,4 +1,4 @@
-#include "server/proxy/legacy/id_resends.h"
+#include "server/proxy/client/id_resends.h"
 
 #include <algorithm>
 
