@@ -45,8 +45,18 @@ WriteSession::Kind kind_of_read(const commands::Command& command, std::span<cons
 
 // ---- Beginning and ending
 
+void WriteSession::connected() {
+  ensure(state_ == State::kDetached, "a session is left before the next leader gets the connection's state");
+  state_ = State::kDue;
+}
+
+void WriteSession::renew() {
+  if (state_ != State::kDetached) state_ = active() ? State::kRenewalDue : State::kDue;
+}
+
 std::string WriteSession::begin_request(bool misrouted) {
-  active_ = needs_begin_ = false;
+  ensure(needs_begin(), "a session begins only when that is due");
+  state_ = State::kInactive;
   return protocol::encode(protocol::BeginSession{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
                                                  .previous_term = term_,
                                                  .previous_connection = connection_,
@@ -64,13 +74,18 @@ void WriteSession::on_step_reply(std::string_view reply) {
   leader_renames_ = begun->renames_commands;
   leader_logs_publish_ = begun->logs_publish.value_or(false);
   ticket_ = begun->ticket != 0U ? begun->ticket : std::nullopt;
-  active_ = term_ != 0 && offered_;
+  if (state_ != State::kDetached) {
+    const bool is_due = needs_begin();
+    state_ = term_ != 0 ? State::kActive : State::kInactive;
+    if (is_due) renew();
+  }
   new_read_ = write_ = sure_write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
 }
 
 void WriteSession::deferred(const commands::Command& oldest) {
   ensure(answered_ >= began_, "a session's requests are answered in order");
   window_ = std::max(std::clamp<std::size_t>(answered_ - began_, window_ / 16, window_ / 2), kWindowMin);
+  ensure(window_ <= kInFlightMax, "a deferral never widens the window");
   if (!oldest.is(commands::kWrite)) {
     LongRead& read = long_reads_[oldest.id];
     read.requests = read.requests_left = std::clamp<std::size_t>(4 * read.requests, 1, kLongReadsMax);
@@ -83,8 +98,9 @@ std::string WriteSession::outcome_request() const {
 }
 
 bool WriteSession::end() {
-  active_ = needs_begin_ = false;
-  return std::exchange(wanted_, false) && std::exchange(offered_, false);
+  const bool tells_leader = std::exchange(wanted_, false) && state_ != State::kDetached;
+  if (state_ != State::kDetached) state_ = tells_leader ? State::kDetached : State::kInactive;
+  return tells_leader;
 }
 
 // ---- Requests
@@ -92,7 +108,7 @@ bool WriteSession::end() {
 WriteSession::Kind WriteSession::kind_of(const commands::Command& command, std::span<const std::string_view> arguments,
                                          const ConnectionState& state, bool routed) const {
   using enum commands::CommandId;
-  if (!active_) return Kind::kUnrecorded;
+  if (!active()) return Kind::kUnrecorded;
   if (state.in_transaction() && state.queues(command)) return Kind::kPredictable;
   if (commands::is_simple(command)) {
     return command.is(commands::kWrite) ? Kind::kLogged : kind_of_read(command, arguments, routed);
@@ -124,7 +140,7 @@ bool WriteSession::window_is_full(std::size_t in_flight) const {
 
 // An unrecorded request is never in flight together with a logged one, whose outcome would say nothing about it.
 bool WriteSession::admit(const commands::Command& command, Kind kind, std::size_t in_flight, bool is_begun) {
-  if (!active_) return true;
+  if (!active()) return true;
   if (in_flight == 0) unrecoverable_ = recorded_ = 0;  // the numbers may be those of an earlier session
   const std::uint64_t number = answered_ + in_flight + 1;
   const auto long_read = kind == Kind::kPredictable ? long_reads_.end() : long_reads_.find(command.id);
@@ -167,11 +183,12 @@ void WriteSession::answered(const commands::Command& command, std::string_view r
 
 // Stored replies come before any long reply that is not stored, since the leader logs nothing after an unconfirmed one.
 bool WriteSession::awaits_stored_reply() const {
-  return active_ && sent_write_ > answered_ && bytes_since_write_ <= store::SessionTable::kSessionBudget;
+  return active() && sent_write_ > answered_ && bytes_since_write_ <= store::SessionTable::kSessionBudget;
 }
 
 std::string WriteSession::take_preface(bool confirms_all) {
-  if (!active_) return {};
+  if (!active()) return {};
+  ensure(sure_write_ <= write_ && sent_write_ <= write_, "the leader is told of the newest write");
   const std::uint64_t writes_until = std::exchange(prefaced_write_, write_) != write_ ? write_ : 0;
   if (new_read_ >= writes_until) unrecoverable_ = std::max(unrecoverable_, new_read_);
   const bool logs_reads = (new_read_ != 0 || has_new_script_) && writes_until != 0;

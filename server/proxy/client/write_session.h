@@ -33,24 +33,24 @@ class WriteSession {
 
   // ---- Beginning and ending
   // Call it when the connection's state has been sent to a leader.
-  void connected() { offered_ = needs_begin_ = true; }
-  // Call it when the leader has announced a new term or feature level.
-  void renew() { needs_begin_ = offered_; }
+  void connected();
+  // Call it when the leader has announced a new term, or has numbered a request that the session does not know.
+  void renew();
   void set_wanted(bool wanted) {
-    needs_begin_ = (std::exchange(wanted_, wanted) != wanted && offered_) || needs_begin_;
+    if (std::exchange(wanted_, wanted) != wanted) renew();
   }
-  [[nodiscard]] bool needs_begin() const { return needs_begin_; }
+  [[nodiscard]] bool needs_begin() const { return state_ == State::kDue || state_ == State::kRenewalDue; }
   // Returns the request that begins a session at the current leader, and ends the previous one. With `misrouted`, the
   // leader refuses requests for data until the router resumes, as the previous leader did.
   [[nodiscard]] std::string begin_request(bool misrouted);
   // Takes the reply to `begin_request`, and ignores other replies.
   void on_step_reply(std::string_view reply);
   // Returns true if the leader keeps a session. It may then answer a request with -DEFERRED.
-  [[nodiscard]] bool active() const { return active_; }
+  [[nodiscard]] bool active() const { return state_ == State::kActive || state_ == State::kRenewalDue; }
   // Call it for -DEFERRED, with the oldest unanswered request. The session begins again, which confirms all replies.
   void deferred(const commands::Command& oldest);
   // Call it when the connection to the leader ends.
-  void leave() { offered_ = active_ = needs_begin_ = false; }
+  void leave() { state_ = State::kDetached; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
   [[nodiscard]] std::string outcome_request() const;
   // Gives the session up, because the client has gone. Returns true if the leader is to be told so.
@@ -80,6 +80,13 @@ class WriteSession {
   [[nodiscard]] bool awaits_stored_reply() const;
 
  private:
+  enum class State : std::uint8_t {
+    kDetached,    // no leader has the connection's state, or the session was given up
+    kInactive,    // the leader has not answered `begin_request` yet, or keeps no session
+    kDue,         // `begin_request` is to be sent
+    kRenewalDue,  // the same, and the present session lasts until then
+    kActive,
+  };
   // A request of some command was deferred, perhaps as a read that is too long for the log. No write is announced after
   // the command's next requests, so the leader runs them alone. Their number grows while it keeps being deferred.
   struct LongRead {
@@ -89,10 +96,8 @@ class WriteSession {
 
   [[nodiscard]] bool window_is_full(std::size_t in_flight) const;
 
+  State state_ = State::kDetached;
   bool wanted_ = true;
-  bool offered_ = false;
-  bool active_ = false;
-  bool needs_begin_ = false;
   bool leader_renames_ = false;
   bool leader_logs_publish_ = false;
   bool awaits_forwarding_ = false;
