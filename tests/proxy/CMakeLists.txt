@@ -1,4 +1,4 @@
 redraft_test(proxy_test
-  group_history_test.cc link_proof_test.cc message_turns_test.cc protocol_test.cc proxied_connection_test.cc
-  relay_test.cc write_session_test.cc
+  attachment_test.cc group_history_test.cc link_proof_test.cc message_turns_test.cc protocol_test.cc
+  proxied_connection_test.cc relay_test.cc write_session_test.cc
   LINK proxy_core fmt::fmt)
