@@ -4,7 +4,8 @@ add_library(proxy_core
   client/attachment.cc client/connection_state.cc client/connection_state_shards.cc client/handshake.cc
   client/id_resends.cc client/proxied_connection.cc client/proxied_connection_arrival.cc
   client/proxied_connection_failover.cc client/proxied_connection_shards.cc client/reply_matcher.cc
-  client/request_kinds.cc client/write_session.cc
+  client/reply_reader.cc client/request_kinds.cc client/request_queue.cc client/request_writer.cc
+  client/write_session.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
   memory/client_memory.cc memory/message_turns.cc
   relay/detour.cc relay/port_check.cc relay/relay.cc relay/route_race.cc
