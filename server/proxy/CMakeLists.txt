@@ -2,7 +2,7 @@
 add_library(proxy_core
   leader_connection.cc proxy.cc proxy_client.cc upstream.cc
   client/attachment.cc client/connection_state.cc client/connection_state_shards.cc client/handshake.cc
-  client/id_resends.cc client/proxied_connection.cc client/proxied_connection_arrival.cc
+  client/id_resends.cc client/outcomes.cc client/proxied_connection.cc client/proxied_connection_arrival.cc
   client/proxied_connection_failover.cc client/proxied_connection_shards.cc client/reply_matcher.cc
   client/reply_reader.cc client/request_kinds.cc client/request_queue.cc client/request_writer.cc
   client/write_session.cc
