@@ -5,7 +5,7 @@ add_library(proxy_core
   client/id_resends.cc client/outcomes.cc client/proxied_connection.cc client/proxied_connection_arrival.cc
   client/proxied_connection_failover.cc client/proxied_connection_shards.cc client/reply_matcher.cc
   client/reply_reader.cc client/request_kinds.cc client/request_queue.cc client/request_writer.cc
-  client/write_session.cc
+  client/restorable_state.cc client/write_session.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
   memory/client_memory.cc memory/message_turns.cc
   relay/detour.cc relay/port_check.cc relay/relay.cc relay/route_race.cc
