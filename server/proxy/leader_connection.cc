@@ -45,17 +45,17 @@ void LeaderConnection::disconnect() {
 // A handshake in flight could still succeed, and the client would then stay with the replaced group.
 void LeaderConnection::shard_replaced() {
   proxied_.shard_replaced();
-  if (proxied_.client().closing() || proxied_.handshake().term() != 0) return;
+  if (proxied_.client().closing() || attachment().handshake().term() != 0) return;
   dial_.finish();
   if (leader_ == nullptr) return;
   leader_.reset();
   end_.reset();
-  if (!proxied_.wants_another()) proxied_.lost();
+  if (!attachment().wants_another()) proxied_.lost();
 }
 
 void LeaderConnection::start() {
   connect(shard_ == kOwnShard && upstream_.leader ? upstream_.leader->address : "");
-  proxied_.expect_term(attempt_term_);
+  attachment().expect_term(attempt_term_);
 }
 
 void LeaderConnection::on_data(std::string_view bytes) {
@@ -76,8 +76,8 @@ void LeaderConnection::on_data(std::string_view bytes) {
 }
 
 bool LeaderConnection::reads() const {
-  if (proxied_.collects_long_reply() && !client_.may_collect(proxied_)) return false;
-  return !client_.unread() || proxied_.awaits_stored_reply();
+  if (proxied_.reader().collects_long_reply() && !client_.may_collect(proxied_)) return false;
+  return !client_.unread() || proxied_.session().awaits_stored_reply();
 }
 
 void LeaderConnection::on_end(multiplex::End end) {
@@ -90,31 +90,37 @@ void LeaderConnection::follow_leader() {
   proxied_.set_client_unread(client_.unread());
   const std::optional<multiplex::End> end = std::exchange(end_, std::nullopt);
   const bool has_lost_link = end == multiplex::End::kLinkSilent || end == multiplex::End::kLinkBroken;
-  if (end && !proxied_.wants_another()) has_lost_link ? handle_lost_link(*end) : proxied_.closed();
-  if (proxied_.open()) {
+  if (end && !attachment().wants_another()) has_lost_link ? handle_lost_link(*end) : proxied_.closed();
+  if (attachment().open()) {
     redirects_ = 0;
     if (!failure_.reason.empty()) failure_ = {};
   }
-  if (proxied_.is_abandoned_by(proxied_.client()) && proxied_.open()) proxied_.client().close(CloseReason::kAbandoned);
+  if (attachment().is_abandoned_by(proxied_.client()) && attachment().open())
+    proxied_.client().close(CloseReason::kAbandoned);
   if (proxied_.client().closing()) disconnect();
-  if (!proxied_.wants_another() || leader_ == nullptr) return;
+  if (!attachment().wants_another() || leader_ == nullptr) return;
   leader_.reset();
   dial_.finish();
   // The leader may be well, as after a pause of this process, which may be paused again before its next tick.
-  if (has_lost_link && upstream_.is_standalone() && proxied_.leader().empty() && is_attempt_due()) return try_again();
+  if (has_lost_link && upstream_.is_standalone() && attachment().leader().empty() && is_attempt_due())
+    return try_again();
   // If the node refused the client without naming a leader, `advance` tries again a little later.
-  const bool knows_none = proxied_.leader().empty() && (dial_.address().empty() || !asks_own_node());
-  if ((!knows_none || proxied_.awaits_router()) && ++redirects_ <= kRedirectsMax) connect(proxied_.leader());
+  const bool knows_none = attachment().leader().empty() && (dial_.address().empty() || !asks_own_node());
+  if ((!knows_none || awaits_router()) && ++redirects_ <= kRedirectsMax) connect(attachment().leader());
 }
 
 // A path that drops only large packets lets every handshake pass, and then ends the link at the same request.
 void LeaderConnection::handle_lost_link(multiplex::End end) {
   const bool is_soon = now_ms_ <= link_lost_ms_ + kLeaderlessMax_ms + upstream_.election_timeout_ms;
-  const bool is_stuck =
-      is_soon && proxied_.awaits_reply() && !proxied_.has_blocked() && proxied_.unanswered_since_ms() <= link_lost_ms_;
+  const bool is_stuck = is_soon && proxied_.awaits_reply() && !proxied_.has_blocked() &&
+                        proxied_.requests().unanswered_since_ms() <= link_lost_ms_;
   link_lost_ms_ = now_ms_;
   if (!is_stuck) stuck_ms_ = now_ms_;
-  end == multiplex::End::kLinkSilent ? abandon_silent_leader() : proxied_.link_broken();
+  if (end == multiplex::End::kLinkSilent) {
+    abandon_silent_leader();
+  } else {
+    proxied_.lost(proxied_.now_ms());
+  }
   if (!is_stuck || proxied_.client().closing() || !has_waited_enough(stuck_ms_)) return;
   upstream_.statistics.count(ErrorCause::kUnreachable,
                              proxied_.refuse_waiting("The proxy keeps losing its link to the leader"));
@@ -125,9 +131,9 @@ void LeaderConnection::exchange() {
   if (const Link::Failure* const failure = dial_.failure()) note_failure(*failure);
   const bool is_lost = upstream_.is_standalone() && !upstream_.trouble.reason.empty() && !known_leader();
   if (leader_ == nullptr && (dial_.failure() != nullptr || is_lost)) proxied_.note_cut_off();
-  if (proxied_.has_paused_replay() && client_.is_between_requests()) proxied_.resume_replay();
-  if (proxied_.is_throttled()) proxied_.send_requests();
-  if (leader_ != nullptr) leader_->want_marks(proxied_.may_await_read());
+  if (proxied_.position().has_paused_replay() && client_.is_between_requests()) proxied_.resume_replay();
+  if (proxied_.writer().is_throttled()) proxied_.send_requests();
+  if (leader_ != nullptr) leader_->want_marks(proxied_.requests().may_await_read());
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
   upstream_.statistics.count(ErrorCause::kInDoubt, proxied_.take_doubts());
 }
@@ -135,6 +141,21 @@ void LeaderConnection::exchange() {
 void LeaderConnection::update_stream() {
   if (leader_ != nullptr && !end_) leader_->read(reads());
   if (leader_ != nullptr && !end_ && proxied_.sent_all()) leader_->finish();
+}
+
+// Returns true if the client has had a leader, and waits for no reply or message.
+bool LeaderConnection::is_idle() const {
+  const ConnectionState& state = proxied_.state().answered();
+  return attachment().handshake().term() != 0 && proxied_.requests().unanswered().empty() &&
+         !proxied_.client().half_closed() && !state.subscribed() && state.cache_flush().empty() && !state.is_watching();
+}
+
+// Returns true if the client has no leader, or waits for a reply for longer than usual.
+bool LeaderConnection::is_stalled() const {
+  if (!attachment().open() || proxied_.state().is_restoring() || awaits_router()) return true;
+  const RequestQueue& requests = proxied_.requests();
+  return requests.any_in_flight() && !requests.oldest_may_block() &&
+         now_ms_ >= requests.oldest().since_ms + ProxiedConnection::kUsualReplyMax_ms;
 }
 
 std::optional<KnownLeader> LeaderConnection::known_leader() const {
@@ -170,7 +191,7 @@ bool LeaderConnection::is_attempt_due() const {
 
 void LeaderConnection::try_again() {
   redirects_ = 0;
-  if (shard_ != kOwnShard) proxied_.note_unreachable();
+  if (shard_ != kOwnShard) attachment().note_unreachable();
   connect("");
 }
 
@@ -191,7 +212,7 @@ void LeaderConnection::on_connected(std::unique_ptr<multiplex::ByteStream> strea
 // A new client gets the error that a connection of its own would have got. The others wait for the next attempt.
 void LeaderConnection::on_failure(const Link::Failure& failure) {
   note_failure(failure);
-  if (failure.rejection.empty() || proxied_.handshake().term() != 0 || proxied_.client().closing()) return;
+  if (failure.rejection.empty() || attachment().handshake().term() != 0 || proxied_.client().closing()) return;
   proxied_.connected();
   proxied_.from_leader(failure.rejection);
   client_.schedule();
@@ -208,22 +229,23 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
   proxied_.set_time(now_ms);
   proxied_.set_retries_writes(upstream_.host.settings().retries_writes);
   proxied_.send_requests();
-  if (!proxied_.is_idle()) upstream_.demand = std::max(upstream_.demand, Demand::kWaiting);
-  if (proxied_.is_stalled()) upstream_.demand = Demand::kStalled;
+  if (!is_idle()) upstream_.demand = std::max(upstream_.demand, Demand::kWaiting);
+  if (is_stalled()) upstream_.demand = Demand::kStalled;
   // A leader that is busy with a long command answers the handshake late. That does not count as time without a leader.
   // Nor does the time in which this process's node is too busy to say who leads: it may be the leader itself, even if a
   // redirect has led to its public address. It keeps the last leader of another shard when that shard has none.
-  const bool at_leader = !proxied_.open() && (leader_ != nullptr || dial_.reaches_node()) && is_at_known_leader();
+  const bool at_leader = !attachment().open() && (leader_ != nullptr || dial_.reaches_node()) && is_at_known_leader();
   if (shard_ == kOwnShard && (at_leader || upstream_.node_is_busy)) leaderless_ms_ += elapsed_ms;
   if (leader_ != nullptr && !end_ && !reads() && !client_.unread()) leader_->report_queued();
-  if (leader_ != nullptr && !proxied_.wants_another()) watch_leader();
+  if (leader_ != nullptr && !attachment().wants_another()) watch_leader();
   watch_election();
   const bool late = dial_.in_flight() && !at_leader && now_ms > attempt_ms_ + kAttemptMax_ms;
   if (leader_ == nullptr && (late || is_attempt_due() || has_newer_leader())) try_again();
-  if (upstream_.may_reroute && proxied_.open()) upstream_.may_reroute = proxied_.can_move() && !awaits_long_command();
-  if (proxied_.open()) leaderless_ms_ = now_ms;
-  if (proxied_.open() || !has_waited_enough(leaderless_ms_)) return;
-  if (now_ms < proxied_.waiting_since_ms() + kRequestWaitMin_ms) return;
+  if (upstream_.may_reroute && attachment().open())
+    upstream_.may_reroute = proxied_.can_move() && !awaits_long_command();
+  if (attachment().open()) leaderless_ms_ = now_ms;
+  if (attachment().open() || !has_waited_enough(leaderless_ms_)) return;
+  if (now_ms < proxied_.requests().waiting_since_ms() + kRequestWaitMin_ms) return;
   // A leader may have been elected since the last attempt, so a new attempt gets one tick to find it.
   awaits_attempt_ = attempt_ms_ == now_ms && !awaits_attempt_;
   if (!awaits_attempt_) refuse_waiting();
@@ -232,13 +254,13 @@ void LeaderConnection::advance(std::uint64_t now_ms) {
 // A new link would not learn the outcome before the command has ended, and the request could time out meanwhile.
 bool LeaderConnection::awaits_long_command() const {
   return proxied_.awaits_reply() && !proxied_.has_blocked() &&
-         now_ms_ > proxied_.unanswered_since_ms() + kLongCommand_ms;
+         now_ms_ > proxied_.requests().unanswered_since_ms() + kLongCommand_ms;
 }
 
 // Returns true if the waiting requests are to be refused. The writes in doubt come first, with their own deadline.
 bool LeaderConnection::has_waited_enough(std::uint64_t lost_ms) {
-  if (proxied_.awaits_outcome() && now_ms_ <= outcome_deadline_ms(lost_ms)) return false;
-  if (proxied_.awaits_outcome()) proxied_.give_up_outcome();
+  if (proxied_.outcomes().is_awaited() && now_ms_ <= outcome_deadline_ms(lost_ms)) return false;
+  if (proxied_.outcomes().is_awaited()) proxied_.give_up_outcome();
   return now_ms_ > lost_ms + kLeaderlessMax_ms;
 }
 
@@ -246,11 +268,11 @@ bool LeaderConnection::has_waited_enough(std::uint64_t lost_ms) {
 // A client that had waited for longer when the leader was lost has no such timeout.
 std::uint64_t LeaderConnection::outcome_deadline_ms(std::uint64_t lost_ms) const {
   const std::uint64_t failover_ms = kElectionsAwaited * upstream_.election_timeout_ms;
-  if (proxied_.awaits_outcome_of_pop() && !planted::is(planted::Bug::kPopGivenUpEarly)) {
+  if (proxied_.outcomes().awaits_pop() && !planted::is(planted::Bug::kPopGivenUpEarly)) {
     return lost_ms + failover_ms + store::SessionTable::kClosedKept_ms;
   }
   const std::uint64_t timeout_ms = upstream_.host.settings().in_doubt_timeout_ms;
-  const std::uint64_t from_arrival_ms = proxied_.unanswered_since_ms() + timeout_ms;
+  const std::uint64_t from_arrival_ms = proxied_.requests().unanswered_since_ms() + timeout_ms;
   const std::uint64_t deadline_ms = from_arrival_ms > lost_ms ? from_arrival_ms : lost_ms + timeout_ms;
   // The default gives way to an election timeout that is too long for it.
   const bool gives_way = timeout_ms == Host::Settings::kInDoubtTimeoutDefault_ms && failover_ms > kLeaderlessMax_ms;
@@ -283,24 +305,26 @@ std::pair<ErrorCause, std::string> LeaderConnection::explain_outage() const {
       return {cause_of(failure_), no_leader + " that the proxy can reach. The last one was" + detail};
     return {cause_of(failure_), "The proxy cannot reach the leader" + detail};
   }
-  const std::string& why = proxied_.handshake().down_reason();
+  const std::string& why = attachment().handshake().down_reason();
   return {ErrorCause::kNoLeader, why.empty() ? no_leader : why};
 }
 
 // Keeps the requests of a client that has closed its connection from running after an election.
 void LeaderConnection::watch_election() {
   const bool knows_none = !known_leader() && !upstream_.node_is_busy;
-  if (!proxied_.open()) {
-    const bool was_refused = leader_ == nullptr && !dial_.in_flight() && !proxied_.awaits_router();
-    if (now_ms_ <= leaderless_ms_ + protocol::kHalfClosedWait_ms || proxied_.follows_transfer()) return;
+  if (!attachment().open()) {
+    const bool was_refused = leader_ == nullptr && !dial_.in_flight() && !awaits_router();
+    if (now_ms_ <= leaderless_ms_ + protocol::kHalfClosedWait_ms || attachment().follows_transfer()) return;
     if (knows_none || was_refused) proxied_.note_cut_off();
     // The last leader of another shard stays known. If it was deposed, it holds the handshake, and may win again.
-    if (shard_ != kOwnShard && !proxied_.is_idle() && client_.has_ended()) client_.note_gave_up();
+    if (shard_ != kOwnShard && !is_idle() && client_.has_ended()) client_.note_gave_up();
     return;
   }
   // A deposed leader holds the requests that it has, and would run them if it won again.
-  const bool may_be_held = knows_none && proxied_.awaits_reply() && !proxied_.transferring() && !proxied_.replicates();
-  if (may_be_held && client_.has_ended() && now_ms_ > proxied_.unanswered_since_ms() + protocol::kHalfClosedWait_ms) {
+  const bool may_be_held =
+      knows_none && proxied_.awaits_reply() && !attachment().transferring() && !proxied_.writer().replicates();
+  if (may_be_held && client_.has_ended() &&
+      now_ms_ > proxied_.requests().unanswered_since_ms() + protocol::kHalfClosedWait_ms) {
     proxied_.lost();
   }
 }
@@ -309,13 +333,13 @@ void LeaderConnection::watch_election() {
 // learns of the replacement from LeaderWatch. Its news may lag, so only a leader of a later term counts.
 void LeaderConnection::watch_leader() {
   const std::optional<KnownLeader> known = known_leader();
-  const bool replaced = known && known->term > proxied_.term() && !known->is_at(dial_.address());
+  const bool replaced = known && known->term > attachment().term() && !known->is_at(dial_.address());
   // Never time out a replication stream: a deposed leader keeps sending it, and its reader has its own timeout.
-  if ((!replaced && !proxied_.settling()) || proxied_.replicates() || client_.unread()) {
+  if ((!replaced && !proxied_.settling()) || proxied_.writer().replicates() || client_.unread()) {
     trusted_ms_ = now_ms_;
     return;
   }
-  const bool alive = proxied_.transferring() || proxied_.settling();
+  const bool alive = attachment().transferring() || proxied_.settling();
   const std::uint64_t timeout_ms = alive ? kSilenceOfLive_ms : proxied_.can_move() ? 0 : kSilenceOfHung_ms;
   if (now_ms_ > trusted_ms_ + timeout_ms) abandon_silent_leader();
 }

@@ -10,6 +10,7 @@
 
 #include "server/proxy/client/proxied_connection.h"
 #include "server/proxy/link/dial.h"
+#include "server/proxy/memory/connection_memory.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
@@ -43,6 +44,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
 
   [[nodiscard]] ProxiedConnection& proxied() { return proxied_; }
   [[nodiscard]] const ProxiedConnection& proxied() const { return proxied_; }
+  [[nodiscard]] auto& memory(this auto& self) { return self.memory_; }
   // Connects to the presumed leader.
   void start();
   // Handles timeouts and retries. Called ten times a second.
@@ -61,10 +63,13 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   void on_data(std::string_view bytes) override;
   void on_end(multiplex::End end) override;
   void on_written() override { client_.schedule(); }
-  [[nodiscard]] bool is_idle() const override { return proxied_.is_idle(); }
+  [[nodiscard]] bool is_idle() const override;
   void on_connected(std::unique_ptr<multiplex::ByteStream> stream) override;
   void on_failure(const Link::Failure& failure) override;
 
+  [[nodiscard]] auto& attachment(this auto& self) { return self.proxied_.attachment(); }
+  [[nodiscard]] bool awaits_router() const { return attachment().awaits_router(proxied_.now_ms()); }
+  [[nodiscard]] bool is_stalled() const;
   [[nodiscard]] std::optional<KnownLeader> known_leader() const;
   [[nodiscard]] bool is_at_known_leader() const;
   [[nodiscard]] bool asks_own_node() const { return shard_ == kOwnShard && !upstream_.is_standalone(); }
@@ -88,6 +93,7 @@ class LeaderConnection final : private multiplex::ByteStream::Owner, private Dia
   Client& client_;
   Upstream& upstream_;
   ProxiedConnection proxied_;
+  ConnectionMemory memory_{proxied_};
   std::unique_ptr<multiplex::ByteStream> leader_;
   std::optional<multiplex::End> end_;  // of that stream, until `follow_leader` has acted on it
   Dial dial_{upstream_.links, shard_, *this};

@@ -128,6 +128,12 @@ void ProxyClient::follow_leaders(std::uint64_t now_ms) {
   if (router_) router_->advance(now_ms);
 }
 
+// The reply to SHUTDOWN is the end of the leader's process, which may be this one.
+bool ProxyClient::is_leaving() const {
+  const std::deque<SentRequest>& in_flight = own_.proxied().requests().in_flight();
+  return is_dismissed() && (in_flight.empty() || in_flight.front().command->id != commands::CommandId::kShutdown);
+}
+
 bool ProxyClient::is_dismissed() const {
   const std::optional<Upstream::Dismissal>& dismissal = upstream_.dismissal;
   return side().stopped() ||
@@ -150,7 +156,8 @@ bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
 }
 
 void ProxyClient::route_if_sharded() {
-  if (!upstream_.routes.sharded() || router_ || side().stopped() || !own_.proxied().can_hand_over()) return;
+  if (!upstream_.routes.sharded() || router_ || side().stopped() || !RoutedConnection::can_take_over(own_.proxied()))
+    return;
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
                                             upstream_.routes, upstream_.host.now_ms());
 }
@@ -165,7 +172,7 @@ void ProxyClient::shard_replaced(ShardId shard) {
 void ProxyClient::hang_up() {
   // A client that closes right after sending is served after CLIENT PAUSE, but only if it may still read.
   for_each_leader([this](LeaderConnection& leader) {
-    if (leader.proxied().paused() && client_->peer_gave_up()) side().note_gave_up();
+    if (leader.proxied().attachment().paused() && client_->peer_gave_up()) side().note_gave_up();
   });
   if (side().half_closed()) return;
   if (router_) return side().hang_up(upstream_.host.now_ms());
@@ -217,7 +224,7 @@ bool ProxyClient::count_memory() {
   if (done_) return false;
   const std::size_t kept = is_active_ ? upstream_.memory.idle_buffer_max() : 0;
   MemoryUse use{.replies = is_writing() ? write_buffer_size_ : 0};
-  for_each_leader([&](LeaderConnection& leader) { leader.proxied().trim_and_count(kept, use); });
+  for_each_leader([&](LeaderConnection& leader) { leader.memory().trim_and_count(kept, use); });
   if (router_) router_->trim_and_count(kept, use);
   // A client that does not read must not keep the others from their turns.
   if (use.partial_replies != 0 && unread()) use.replies += std::exchange(use.partial_replies, 0);
@@ -233,14 +240,14 @@ bool ProxyClient::count_memory() {
 }
 
 void ProxyClient::apply_limits() {
-  const ProxiedConnection::Limits limits{.whole_reply_max = upstream_.memory.whole_reply_max(),
-                                         .forwards_long_request = memory_.requests().is_turn(),
-                                         .has_reply_turn = memory_.replies().is_turn(),
-                                         .sends_in_steps = upstream_.memory.is_short()};
-  if (router_) router_->set_forwards_long_request(limits.forwards_long_request);
+  const ConnectionMemory::Limits limits{.whole_reply_max = upstream_.memory.whole_reply_max(),
+                                        .requests = {.forwards_long_request = memory_.requests().is_turn(),
+                                                     .sends_in_steps = upstream_.memory.is_short()},
+                                        .has_reply_turn = memory_.replies().is_turn()};
+  if (router_) router_->set_forwards_long_request(limits.requests.forwards_long_request);
   for_each_leader([&](LeaderConnection& leader) {
-    leader.proxied().set_limits(limits);
-    if (limits.forwards_long_request) leader.exchange();
+    leader.memory().set_limits(limits);
+    if (limits.requests.forwards_long_request) leader.exchange();
   });
 }
 
@@ -259,8 +266,8 @@ bool ProxyClient::unread() const {
 }
 
 bool ProxyClient::lacks_leader() const {
-  const auto is_open = [](const auto& other) { return other.second->proxied().open(); };
-  return !own_.proxied().open() || !std::ranges::all_of(others_, is_open);
+  const auto is_open = [](const auto& other) { return other.second->proxied().attachment().open(); };
+  return !own_.proxied().attachment().open() || !std::ranges::all_of(others_, is_open);
 }
 
 bool ProxyClient::takes_requests() const {
@@ -273,7 +280,7 @@ bool ProxyClient::takes_requests() const {
   std::size_t bytes_max = upstream_.memory.unanswered_max();
   // A request that cannot be sent is read to its end, so that it gets an error, or a disconnect can cancel it.
   if (memory_.requests().is_turn()) bytes_max = lacks_leader() ? kLeaderlessTurnMax : kTurnBacklogMax;
-  return !(router_ ? router_->full(bytes_max) : own_.proxied().full(bytes_max, upstream_.leader.has_value()));
+  return !(router_ ? router_->full(bytes_max) : own_.memory().full(bytes_max, upstream_.leader.has_value()));
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {

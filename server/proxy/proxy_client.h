@@ -42,7 +42,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
     prefetch(side().output().data(), kUsualSize);
   }
   // Returns true if the proxy is dismissing this client, and can expect it to be done soon.
-  [[nodiscard]] bool is_leaving() const { return is_dismissed() && !own_.proxied().awaits_shutdown(); }
+  [[nodiscard]] bool is_leaving() const;
   // Returns true if this object may be destroyed.
   [[nodiscard]] bool done() const { return done_ && !scheduled_; }
   // Counts and logs why the client is closed. Requires `done`.
@@ -64,7 +64,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool has_ended() const override { return client_ended_; }
   void note_gave_up() override { side().note_gave_up(); }
   [[nodiscard]] bool is_between_requests() const override {
-    return router_ ? router_->is_between_requests() : own_.proxied().is_between_requests();
+    if (router_) return router_->is_between_requests();
+    return own_.proxied().requests().unanswered().empty() && !own_.proxied().state().answered().is_prepared();
   }
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }

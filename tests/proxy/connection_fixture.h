@@ -39,8 +39,8 @@ class ConnectionFixture : public ::testing::Test {
   // Transfers some bytes in one direction or the other.
   void step(Random& random) {
     if (proxied_.client().closing()) return;
-    if (proxied_.wants_another() || node_ == nullptr) {
-      connect(proxied_.leader().empty() ? "b:1" : proxied_.leader());
+    if (proxied_.attachment().wants_another() || node_ == nullptr) {
+      connect(proxied_.attachment().leader().empty() ? "b:1" : proxied_.attachment().leader());
     } else if (!proxied_.to_leader().empty() && random.below(2) == 0) {
       node_->take(some_of(proxied_.to_leader(), random));
     } else if (!node_->replies.empty()) {
@@ -60,7 +60,7 @@ class ConnectionFixture : public ::testing::Test {
   }
   // Connects to the leader, and returns what the proxy sends after the handshake.
   std::string reconnect() {
-    EXPECT_TRUE(proxied_.wants_another());
+    EXPECT_TRUE(proxied_.attachment().wants_another());
     connect(cluster_.leader);
     run_requests();
     proxied_.from_leader(std::exchange(node_->replies, {}));

@@ -12,7 +12,7 @@ class OutcomesTest : public ::testing::Test {
  protected:
   void begin_session() {
     session_.connected();
-    EXPECT_NE(session_.begin_request(false), "");
+    EXPECT_NE(session_.begin_request(), "");
     session_.on_step_reply(session_reply(1, 1, 1));
   }
   [[nodiscard]] SentRequest write() const { return {.command = &command_in("INCR x"), .recorded = session_.active()}; }

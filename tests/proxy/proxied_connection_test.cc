@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/commands/watch.h"
+#include "server/proxy/routing/routed_connection.h"
 #include "tests/proxy/connection_fixture.h"
 
 namespace redraft::proxy {
@@ -73,7 +74,7 @@ TEST_P(ProxiedConnectionTest, AfterASlowHandshakeAnAbandonedWriteIsSentOnlyToThe
   for (const std::uint64_t term : {4, 5}) {
     restart();
     cluster_.term = term;
-    proxied_.expect_term(4);
+    proxied_.attachment().expect_term(4);
     connect(cluster_.leader);
     ask({"INCR", "x"});
     proxied_.set_time(300);
@@ -216,9 +217,9 @@ TEST_P(ProxiedConnectionTest, ALeaderWithAnOlderProtocolGetsNoRequest) {
   for (const std::string& reply : {std::string(":7\r\n"), simple_reply(protocol::Attached{.term = 7, .version = 3})}) {
     proxied_.connected();
     proxied_.from_leader(reply);
-    EXPECT_TRUE(proxied_.wants_another());
+    EXPECT_TRUE(proxied_.attachment().wants_another());
     EXPECT_EQ(proxied_.to_leader(), "");
-    EXPECT_TRUE(proxied_.handshake().down_reason().contains("0.6.0"));
+    EXPECT_TRUE(proxied_.attachment().handshake().down_reason().contains("0.6.0"));
   }
 }
 
@@ -258,25 +259,6 @@ TEST_P(ProxiedConnectionTest, ALongReplyIsSuppressedToo) {
   EXPECT_EQ(output(), "+PONG\r\n");
 }
 
-TEST_P(ProxiedConnectionTest, ALongReplyAsksForItsAnnouncedSizeUpToTheLimit) {
-  settle();
-  ask({"GET", "x"});
-  proxied_.set_limits({.whole_reply_max = 0});
-  const auto count = [this] {
-    MemoryUse use;
-    proxied_.trim_and_count(0, use);
-    return use;
-  };
-  proxied_.from_leader("$50000\r\n" + std::string(40'000, 'x'));
-  EXPECT_EQ(count().partial_replies, 40'008U);
-  EXPECT_EQ(count().expected_replies, 50'010U);
-  proxied_.from_leader(std::string(10'000, 'x') + "\r\n");
-  EXPECT_EQ(count().expected_replies, 0U);
-  ask({"GET", "x"});
-  proxied_.from_leader("$500000000\r\n" + std::string(40'000, 'x'));
-  EXPECT_EQ(count().expected_replies, ProxiedConnection::kWholeMax);
-}
-
 TEST_F(WithoutSessionTest, AReplyWithoutEffectDoesNotKeepARefusedWriteFromTheNextLeader) {
   settle();
   ask({"INCR", "x"});
@@ -304,7 +286,7 @@ TEST_P(ProxiedConnectionTest, ARedirectOfSyncIsNoPartOfTheStream) {
   proxied_.from_leader(attached_reply(2));
   proxied_.from_leader(session_reply(has_session_ ? 2 : 0, 2, 1));
   proxied_.from_leader("\n+FULLRESYNC");
-  EXPECT_TRUE(proxied_.replicates());
+  EXPECT_TRUE(proxied_.writer().replicates());
   EXPECT_EQ(output(), "\n+FULLRESYNC");
 }
 
@@ -313,11 +295,11 @@ TEST_P(ProxiedConnectionTest, AMisroutedClientIsHandedOverOnlyWhenItsLeaderKnows
   settle();
   ask({"INCR", "x"});
   proxied_.from_leader(refusal(protocol::Misrouted{5, 2}.error()));
-  EXPECT_FALSE(proxied_.can_hand_over());
+  EXPECT_FALSE(RoutedConnection::can_take_over(proxied_));
   EXPECT_EQ(before_session(reconnect()), resp::encode_request({"SELECT", "1"}));
-  EXPECT_FALSE(proxied_.can_hand_over());
+  EXPECT_FALSE(RoutedConnection::can_take_over(proxied_));
   settle();
-  EXPECT_TRUE(proxied_.can_hand_over());
+  EXPECT_TRUE(RoutedConnection::can_take_over(proxied_));
   EXPECT_EQ(cluster_.counters["x"], 0);
   // The request is sent again if the proxy's node reports no shards.
   proxied_.set_time(1000);
@@ -358,13 +340,13 @@ TEST_F(SessionTest, AnErrorWithoutTheRefusalPrefixIsTheCommandsOwnReply) {
   const std::string errors = "-MOVED 0 b:1\r\n-CLUSTERDOWN by a script\r\n";
   proxied_.from_leader(errors);
   EXPECT_EQ(output(), errors);
-  EXPECT_FALSE(proxied_.wants_another());
+  EXPECT_FALSE(proxied_.attachment().wants_another());
 }
 
 TEST_F(SessionTest, ARedirectMovesThePipelineWithoutWaitingForItsOtherReplies) {
   cluster_.change_leader();
   proxied_.from_leader(refusal("MOVED 0 b:1"));
-  EXPECT_EQ(proxied_.leader(), "b:1");
+  EXPECT_EQ(proxied_.attachment().leader(), "b:1");
   EXPECT_EQ(reconnect(), resp::encode_request({"CLIENT", "PROXIED", "SESSION", "2", "1", "1", "0", "0", "0"}));
   EXPECT_EQ(output(), "");
   settle();

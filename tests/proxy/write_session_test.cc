@@ -16,7 +16,7 @@ class WriteSessionTest : public ::testing::Test {
     begin(7);
   }
   void begin(std::uint64_t term) {
-    EXPECT_NE(session_.begin_request(false), "");
+    EXPECT_NE(session_.begin_request(), "");
     session_.on_step_reply(session_reply(term, 1, 1));
   }
   bool admit(std::string_view line, std::size_t in_flight) {
@@ -30,13 +30,13 @@ class WriteSessionTest : public ::testing::Test {
 TEST_F(WriteSessionTest, ASessionStaysActiveUntilItsRenewalIsSent) {
   session_.renew();
   EXPECT_TRUE(session_.active() && session_.needs_begin());
-  EXPECT_NE(session_.begin_request(false), "");
+  EXPECT_NE(session_.begin_request(), "");
   EXPECT_FALSE(session_.active() || session_.needs_begin());
 }
 
 TEST_F(WriteSessionTest, ARenewalThatCrossesTheReplyIsNotLost) {
   session_.renew();
-  EXPECT_NE(session_.begin_request(false), "");
+  EXPECT_NE(session_.begin_request(), "");
   session_.renew();
   session_.on_step_reply(session_reply(7, 1, 1));
   EXPECT_TRUE(session_.active() && session_.needs_begin());

@@ -99,7 +99,7 @@ void Proxy::on_bytes(std::uint64_t token, std::string_view bytes) {
   note_replies(bytes);
   proxied_->set_time(schedule_.now_us() / 1000);
   proxied_->from_leader(bytes);
-  if (!proxied_->state().is_watching()) watches_.clear();
+  if (!proxied_->state().answered().is_watching()) watches_.clear();
   settle();
 }
 
@@ -117,9 +117,9 @@ void Proxy::settle() {
   });
   if (over) return client_closes();
   if (number_ == 0) return;
-  if (!proxied_->wants_another()) return send(std::exchange(proxied_->to_leader(), {}));
+  if (!proxied_->attachment().wants_another()) return send(std::exchange(proxied_->to_leader(), {}));
   disconnect();
-  target_ = node_at(proxied_->leader(), nodes_.size()).value_or(random_.below(nodes_.size()));
+  target_ = node_at(proxied_->attachment().leader(), nodes_.size()).value_or(random_.below(nodes_.size()));
   connect_later();
 }
 

@@ -4,7 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "server/commands/scripts.h"
+#include "base/planted.h"
+#include "resp/writer.h"
 #include "server/proxy/client/reply_kinds.h"
 #include "server/proxy/client/request_kinds.h"
 
@@ -17,273 +18,195 @@ using protocol::is_misrouted;
 using protocol::is_note;
 using protocol::without_mark;
 
-constexpr std::size_t kSendStep = std::size_t{512} << 10;
-
-bool begins_with_many_short_requests(std::string_view input) {
-  constexpr std::size_t kMany = 64;
-  constexpr std::size_t kShortRequest = 256;
-  input = input.substr(0, kMany * kShortRequest);
-  auto parser = resp::RequestParser::without_limits();
-  for (std::size_t i = 0; i < kMany; ++i) {
-    if (!begins_with_request(parser, input)) return false;
-    input.remove_prefix(parser.consumed());
-  }
-  return true;
-}
-
-// Scripts and transactions count, because only the leader knows whether they write.
-bool may_need_barrier(const commands::Command& command) {
-  if (command.id == CommandId::kExec || command.id == CommandId::kWatch) return true;
-  return command.where == commands::Where::kLeader && !command.is(commands::kWrite);
-}
+constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
+constexpr std::uint64_t kUsualHandshakeMax_ms = 10;
+constexpr std::string_view kOvertaken =
+    "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
+constexpr std::string_view kTooLate =
+    "The command did not run: the client had disconnected before the leader could be reached";
 
 }  // namespace
 
-// ---- The client's side
+// ---- The client
 
 void ProxiedConnection::from_client(std::string_view bytes) {
   client_.received(bytes.size(), now_ms_);
-  if (stream_.is_raw()) {
-    stream_.output.append(bytes);
+  if (writer_.is_raw()) {
+    to_leader().append(bytes);
     return;
   }
-  if (requests_.unanswered().empty()) waiting_since_ms_ = now_ms_;
-  requests_.append(bytes);
+  requests_.append(bytes, now_ms_);
   send_requests();
-}
-
-void ProxiedConnection::end_session() {
-  if (session_.end() && stream_.ahead == 0 && !stream_.is_raw())
-    stream_.output += protocol::encode(protocol::EndSession{});
-}
-
-bool ProxiedConnection::sent_all() const {
-  const bool none_is_left = (may_send() && !stream_.held_back && !stream_.throttled) ||
-                            (sent_is_stale_ && !settling() && requests_.unsent().empty());
-  return client_.half_closed() && none_is_left && stream_.output.empty() && !session_.active();
-}
-
-bool ProxiedConnection::full(std::size_t bytes_max, bool knows_leader) const {
-  // After the first error, a client that disconnects resets the connection, which needs no reading to be seen.
-  const std::size_t ahead_max = has_refused_ ? kLeaderlessMax : protocol::kLeaderlessReadAheadMax;
-  if (!open() && (searching() || !knows_leader) && requests_.unanswered().size() > ahead_max) {
-    if (begins_with_many_short_requests(requests_.unanswered())) return true;
-  }
-  const bool much = requests_.unanswered().size() > std::max(bytes_max, std::min(read_to_refuse_, kLongMessage));
-  return stream_.output.size() > bytes_max ||
-         (much && (!may_send() || !queue_.empty() || stream_.held_back || stream_.throttled));
-}
-
-void ProxiedConnection::set_limits(const Limits& limits) {
-  const bool gets_turn = limits.forwards_long_request && !limits_.forwards_long_request;
-  limits_ = limits;
-  if (gets_turn) send_requests();
-  // A buffer that doubles is copied each time, and leaves freed blocks of all sizes, which the allocator keeps.
-  if (limits.has_reply_turn) grow_buffer(stream_.partial, expected_reply());
-}
-
-// Returns the size above which the client gets a reply as it arrives.
-std::size_t ProxiedConnection::collected_max() const {
-  const bool wants_whole = session_.active() || routed_ || position_.expects_message();
-  return std::max(kWholeMax, wants_whole ? limits_.whole_reply_max : 0);
-}
-
-// Returns the least size to which the buffer of the incomplete reply will grow.
-std::size_t ProxiedConnection::expected_reply() const {
-  const std::size_t size = stream_.partial.size();
-  if (!collects_long_reply()) return size;
-  return std::max(size, std::min<std::size_t>(size + stream_.scanner.needed(), collected_max()));
-}
-
-// Returns the least size of the incomplete request if that is long, and nothing else keeps it from being sent or
-// refused.
-std::size_t ProxiedConnection::size_of_long_request() const {
-  if (requests_.size() == 0 || routed_ || !queue_.empty() || stream_.held_back) return 0;
-  if (!may_send()) return read_to_refuse_ > std::max(requests_.unsent().size(), kLongMessage) ? read_to_refuse_ : 0;
-  const std::size_t size = std::max(requests_.unsent().size(), stream_.parsed + stream_.parser.needed());
-  return size > kLongMessage ? size : 0;
-}
-
-void ProxiedConnection::trim_and_count(std::size_t kept, MemoryUse& use) {
-  const std::size_t long_request = size_of_long_request();
-  // `sent_` and `answered_` each keep the requests of a transaction.
-  const std::size_t copies = sent_.in_transaction() ? 2 : 0;
-  use.expected_request += (1 + copies) * long_request;
-  if (long_request != 0) use.missing += long_request - requests_.unsent().size();
-  use.to_copy += copies * std::min(requests_.size(), ConnectionState::kTransactionMax);
-  (long_request != 0 ? use.partial_request : use.requests) += requests_.size();
-  use.requests += stream_.output.size();
-  use.partial_replies += stream_.partial.size();
-  use.expected_replies += expected_reply();
-  use.replies += client_.output().size();
-  use.state += sent_.memory() + answered_.memory();
-  use.to_copy += sent_.memory() + answered_.memory() + (routed_ && !passes_parts_ ? stream_.partial.size() : 0);
-  use.idle += requests_.trim(kept) + trim_buffer(stream_.output, kept) + trim_buffer(client_.output(), kept);
 }
 
 void ProxiedConnection::set_client_unread(bool unread) {
   if (session_.paused() == unread) return;
   session_.set_paused(unread);
-  if (answered_.subscribed()) {
+  if (answered().subscribed()) {
     gap_.set_unread(unread);
     if (!unread) session_.renew();
   }
   if (!unread) send_requests();
 }
 
+void ProxiedConnection::hang_up() {
+  client_.hang_up(now_ms_);
+  if (!must_stay_writable()) end_session();
+  if (attachment_.searching() && attachment_.is_too_late_for(client_)) refuse_waiting(kTooLate);
+  send_requests();
+}
+
+// Returns true while the proxy may have to resend requests of a client that has half-closed its connection. The leader
+// must still learn soon that a blocked client has gone, or it would pop an element for it.
+bool ProxiedConnection::must_stay_writable() const {
+  if (!session_.active() || !requests_.any_in_flight()) return false;
+  if (!requests_.oldest_may_block()) return true;
+  const bool is_last = requests_.in_flight().size() == 1 && requests_.unsent().empty();
+  return !is_last && !requests_.oldest().blocked && now_ms_ < requests_.oldest().since_ms + kSurelyBlocked_ms;
+}
+
+void ProxiedConnection::end_session() {
+  if (session_.end() && writer_.ahead() == 0 && !writer_.is_raw()) {
+    to_leader() += protocol::encode(protocol::EndSession{});
+  }
+}
+
+bool ProxiedConnection::sent_all() const {
+  if (!client_.half_closed() || !writer_.output().empty() || session_.active()) return false;
+  return (may_send() && !writer_.is_held_back() && !writer_.is_throttled()) ||
+         (state_.is_stale() && !settling() && requests_.unsent().empty());
+}
+
+bool ProxiedConnection::has_blocked() const {
+  return requests_.oldest_may_block() && now_ms_ >= requests_.oldest().since_ms + kUsualReplyMax_ms;
+}
+
+// Closing the stream withdraws a blocked pop. As after a failover, the leader then tells whether it was served first.
+void ProxiedConnection::stop() {
+  client_.stop();
+  if (has_blocked() && planted::is(planted::Bug::kPopClosedWithoutOutcome)) client_.close(CloseReason::kProxyStopping);
+  if (has_blocked() && !client_.closing()) lost();
+  if (!awaits_reply() && !state_.is_restoring()) client_.close(CloseReason::kProxyStopping);
+}
+
+// ---- Requests
+
 // No request of the client is sent before the leader has accepted its user and its database.
 bool ProxiedConnection::may_send() const {
-  if (session_.needs_begin() && stream_.ahead == 0) return false;
-  return open() && !client_.closing() && !client_.stopped() && stream_.steps.empty() && !settling() &&
-         !sent_is_stale_ && stream_.mode != Stream::Mode::kAwaitsReplication && !awaits_router();
+  if (session_.needs_begin() && writer_.ahead() == 0) return false;
+  return attachment_.open() && !client_.closing() && !client_.stopped() && !state_.is_restoring() && !settling() &&
+         !state_.is_stale() && writer_.mode() != RequestWriter::Mode::kAwaitsReplication &&
+         !attachment_.awaits_router(now_ms_);
 }
 
 void ProxiedConnection::send_requests() {
-  if (stream_.successor && queue_.empty() && stream_.scanner.ended() && !client_.closing()) {
-    leader_ = *stream_.successor;
+  if (attachment_.has_successor() && !requests_.any_in_flight() && reader_.is_between_replies() && !client_.closing()) {
+    attachment_.follow_successor();
     return leave_leader();
   }
-  if (stream_.is_raw()) return;
+  if (writer_.is_raw()) return;
   if (client_.half_closed() && !must_stay_writable()) end_session();
-  const bool begins = session_.needs_begin() && queue_.empty() && stream_.ahead == 0;
-  if (begins) send_step({.request = session_.begin_request(misrouted_), .kind = Step::Kind::kMayFail});
+  if (session_.needs_begin() && !requests_.any_in_flight() && writer_.ahead() == 0) {
+    state_.send_step({.request = session_.begin_request(), .kind = Step::Kind::kMayFail}, to_leader());
+  }
   if (!may_send()) return;
   // The session's preface goes before the first request of which the leader has nothing yet.
   std::size_t preface_at = std::string::npos;
-  // A deferred request is followed by RETRY, which the leader could not parse after an incomplete or malformed request.
-  const auto sends_only_whole = [this] { return session_.active() && !queue_.empty(); };
-  bool whole = true;
-  while (whole && may_send()) {
-    if (stream_.ahead == 0) preface_at = std::min(preface_at, stream_.output.size());
-    const std::string_view left = next_to_parse();
-    const resp::RequestParser::Outcome outcome = stream_.parser.parse(left);
-    if (outcome == resp::RequestParser::Outcome::kError) {
-      if (!sends_only_whole()) stream_.mode = Stream::Mode::kMalformed;
-      stream_.held_back = false;
-      stream_.parser = resp::RequestParser::without_limits();
-      break;
-    }
-    const std::string_view taken = left.substr(0, stream_.parser.consumed());
-    whole = outcome == resp::RequestParser::Outcome::kRequest;
-    stream_.held_back = whole && !send(stream_.parser.arguments(), taken);
-    if (stream_.held_back) break;
-    requests_.mark_sent(taken.size());
-    stream_.parsed = whole ? 0 : stream_.parsed - taken.size();
-    if (!whole) {  // empty lines
-      if (stream_.ahead < taken.size()) stream_.output.append(taken.substr(stream_.ahead));
-      if (queue_.empty()) {
-        requests_.mark_answered(taken.size());
-      } else {
-        queue_.back().size += taken.size();
-      }
-    }
-    stream_.ahead -= std::min(stream_.ahead, taken.size());
-  }
-  if (preface_at != std::string::npos) stream_.output.insert(preface_at, session_.take_preface());
-  if (may_send() && !stream_.held_back && !sends_only_whole()) send_unfinished();
+  do {
+    if (writer_.ahead() == 0) preface_at = std::min(preface_at, to_leader().size());
+  } while (send_next() && may_send());
+  if (preface_at != std::string::npos) to_leader().insert(preface_at, session_.take_preface());
+  if (may_send() && !writer_.is_held_back() && !sends_only_whole()) send_unfinished();
   requests_.compact();
 }
 
-// The parser continues where it has stopped, so it must not get less than before.
-std::string_view ProxiedConnection::next_to_parse() {
+// A deferred request is followed by RETRY, which the leader could not parse after an incomplete or malformed request.
+bool ProxiedConnection::sends_only_whole() const {
+  return session_.active() && requests_.any_in_flight();
+}
+
+// Returns true if a complete request was sent.
+bool ProxiedConnection::send_next() {
   const std::string_view unsent = requests_.unsent();
-  const std::size_t room = kSendStep - std::min(kSendStep, stream_.output.size());
-  const std::size_t size_max = limits_.sends_in_steps ? std::max(stream_.parsed, stream_.ahead + room) : SIZE_MAX;
-  stream_.parsed = std::min(unsent.size(), size_max);
-  stream_.throttled = stream_.parsed < unsent.size();
-  return unsent.substr(0, stream_.parsed);
+  const resp::RequestParser::Outcome outcome = writer_.parse(unsent);
+  if (outcome == resp::RequestParser::Outcome::kRequest) {
+    return send(writer_.parser().arguments(), unsent.substr(0, writer_.parser().consumed()));
+  }
+  if (outcome == resp::RequestParser::Outcome::kError) {
+    writer_.note_malformed(/*passes_on=*/!sends_only_whole());
+  } else {
+    requests_.skip(writer_.write_empty_lines(unsent));
+  }
+  return false;
 }
 
-// Forwards the beginning of an incomplete request, so that the leader's limits on request size apply. Holds back only a
-// short request that the proxy may have to replace with a substitute.
-void ProxiedConnection::send_unfinished() {
-  const std::string_view begun = requests_.unsent().substr(0, stream_.is_raw() ? SIZE_MAX : stream_.parsed);
-  const bool begins_long = stream_.ahead <= kLongMessage && begun.size() + stream_.parser.needed() > kLongMessage;
-  if (begins_long && !limits_.forwards_long_request && !routed_ && authenticated() && !stream_.is_raw()) return;
-  const bool may_be_exec = sent_.watch_broken() && begun.size() <= kWholeMax;
-  if (!stream_.is_raw() && (may_be_exec || may_need_substitute(begun, stream_.parser.needed()))) return;
-  if (stream_.ahead == 0 && !begun.empty()) stream_.output += session_.take_preface(/*confirms_all=*/true);
-  stream_.output.append(begun.substr(stream_.ahead));
-  stream_.ahead = begun.size();
-}
-
-// Returns false if the request has to wait for the replies of earlier ones.
-bool ProxiedConnection::send(Arguments arguments, std::string_view raw) {
+bool ProxiedConnection::send(std::span<const std::string_view> arguments, std::string_view raw) {
   const commands::Command& command = command_of(arguments);
-  const WriteSession::Kind kind = session_.kind_of(command, arguments, sent_, routed_);
-  if (!session_.admit(command, kind, queue_.size(), stream_.ahead > 0)) return false;
+  const WriteSession::Kind kind = session_.kind_of(command, arguments, state_.sent(), routed_ != nullptr);
+  if (!session_.admit(command, kind, requests_.in_flight().size(), writer_.ahead() > 0)) {
+    writer_.hold_back();
+    return false;
+  }
   const bool recorded = kind == WriteSession::Kind::kLogged || kind == WriteSession::Kind::kUndecided;
-  Request request = describe(command, arguments, raw.size(), recorded);
-  if (queue_.empty() && !oldest_.interrupted) oldest_.since_ms = now_ms_;
+  SentRequest request = state_.describe(command, arguments, recorded, now_ms_);
+  request.size = raw.size();
   std::string substitute;
   if (request.discards) {
     substitute = "*1\r\n$7\r\nDISCARD\r\n";
-  } else if (queue_.empty() && !oldest_.retry_as.empty()) {
-    substitute = oldest_.retry_as;
-  } else if (request.command->where == commands::Where::kLocal || request.command->id == CommandId::kClientOnce) {
-    substitute = routed_ ? std::string() : replace_forgery(*request.command, arguments);
-    if (substitute.empty()) substitute = ConnectionState::substitute(*request.command, arguments);
+  } else if (!requests_.any_in_flight() && !requests_.oldest().retry_as.empty()) {
+    substitute = requests_.oldest().retry_as;
+  } else if (command.where == commands::Where::kLocal || command.id == CommandId::kClientOnce) {
+    if (routed_ == nullptr) substitute = replace_forgery(command, arguments);
+    if (substitute.empty()) substitute = ConnectionState::substitute(command, arguments);
   }
-  if (!substitute.empty() && stream_.ahead > 0) {  // the leader already has a part of the original
+  if (!substitute.empty() && writer_.ahead() > 0) {  // the leader already has a part of the original
     client_.close(CloseReason::kProtocolError);
-    return true;
+    return false;
   }
-  stream_.output.append(substitute.empty() ? raw.substr(stream_.ahead) : substitute);
-  if (asks_for_stream(*request.command)) stream_.mode = Stream::Mode::kAwaitsReplication;
-  may_await_read_ = may_await_read() || may_need_barrier(command);
-  queue_.push_back(std::move(request));
+  writer_.write_request(raw, substitute);
+  if (asks_for_stream(command)) writer_.await_replication();
+  requests_.push(std::move(request), now_ms_);
   return true;
 }
 
-// Classifies the next request, on the assumption that all earlier ones succeed.
-ProxiedConnection::Request ProxiedConnection::describe(const commands::Command& command, Arguments arguments,
-                                                       std::size_t size, bool recorded) {
-  Request request{.command = &command, .size = size, .recorded = recorded};
-  request.queued = sent_.queues(command);
-  request.discards = command.id == CommandId::kExec && sent_.discards_exec();
-  request.has_local_reply = command.id == CommandId::kExec && sent_.transaction_has_local_reply();
-  request.in_doubt = command.id == CommandId::kExec ? sent_.exec_writes() : !request.queued && !is_repeatable(command);
-  if (!recorded) IdResends::describe(request, sent_);
-  if (sent_.concerns(command)) {
-    request.has_parts =
-        ReplyMatcher::splits(sent_, command) ? !request.discards : !request.queued && command.changes_subscriptions();
-    if (command.has(commands::kSubscribes)) subscribed_ms_ = now_ms_;
-    sent_.apply(command, arguments);
+// Forwards the beginning of an incomplete request, so that the leader's limits on request size apply. Holds back a long
+// request until its turn, and a short one that the proxy may have to replace with a substitute.
+void ProxiedConnection::send_unfinished() {
+  const std::string_view begun = writer_.beginning(requests_.unsent());
+  if (!writer_.is_raw()) {
+    if (writer_.needs_turn(begun) && routed_ == nullptr && authenticated()) return;
+    const bool may_be_exec = state_.sent().watch_broken() && begun.size() <= ReplyReader::kWholeMax;
+    if (may_be_exec || may_need_substitute(begun, writer_.parser().needed())) return;
   }
-  return request;
+  if (writer_.ahead() == 0 && !begun.empty()) to_leader() += session_.take_preface(/*confirms_all=*/true);
+  writer_.write_beginning(begun);
 }
 
-// ---- The leader's side
+// ---- Replies
 
 bool ProxiedConnection::from_leader(std::string_view bytes) {
-  last_input_ms_ = now_ms_;
+  using Kind = ReplyReader::Piece::Kind;
+  attachment_.note_heard(now_ms_);
   gap_.received(bytes.size());
-  bool only_messages = stream_.scanner.ended();
-  while (!bytes.empty() && !wants_another() && !client_.closing()) {
-    if (replicates() || (stream_.scanner.ended() && !begin_reply(bytes.front()))) {
+  bool only_messages = reader_.is_between_replies();
+  while (!bytes.empty() && !attachment_.wants_another() && !client_.closing()) {
+    if (writer_.replicates() || (reader_.is_between_replies() && !begin_reply(bytes.front()))) {
       client_.output().append(bytes);
       return false;
     }
     only_messages = only_messages && (position_.expects_message() || bytes.front() == protocol::kPositionType);
-    const std::string_view part = bytes.substr(0, stream_.scanner.scan(bytes));
-    bytes.remove_prefix(part.size());
-    if (stream_.long_reply != Stream::LongReply::kNone) {
-      pass_part(part);
-    } else if (stream_.scanner.ended() && stream_.partial.empty()) {
-      take(part);
-    } else {
-      append_to(stream_.partial, part);
-      if (stream_.scanner.ended()) {
-        collected_ = std::exchange(stream_.partial, {});
-        take(collected_);
-        std::string().swap(collected_);
-      } else if (stream_.partial.size() > collected_max()) {
-        begin_passing();
-      }
+    const ReplyReader::Piece piece = reader_.read(bytes);
+    if (piece.kind == Kind::kReply) {
+      take(piece.bytes);
+    } else if (piece.kind == Kind::kPart) {
+      pass_part(piece.bytes);
+    } else if (reader_.partial().size() > collected_max() && can_pass_reply()) {
+      begin_passing();
     }
+    reader_.release();
   }
-  if (only_messages && bytes.empty() && stream_.scanner.ended()) return true;
-  if (sent_is_stale_ && queue_.empty()) rewind();
+  if (only_messages && bytes.empty() && reader_.is_between_replies()) return true;
+  if (state_.is_stale() && !requests_.any_in_flight()) rewind();
   send_requests();
   check_invariants();
   return false;
@@ -291,196 +214,477 @@ bool ProxiedConnection::from_leader(std::string_view bytes) {
 
 // Prepares for a reply that begins with `type`. Returns false if a replication stream begins there instead.
 bool ProxiedConnection::begin_reply(char type) {
-  if (queue_.empty() || stream_.settled > 0 || matcher_.incomplete() || type == protocol::kPositionType) return true;
-  const commands::Command& command = *queue_.front().command;
-  if (ReplyMatcher::splits(answered_, command)) stream_.scanner.split_next_array();
+  const bool is_for_oldest = requests_.any_in_flight() && !outcomes_.is_settling() && !state_.is_inside_reply();
+  if (!is_for_oldest || type == protocol::kPositionType) return true;
+  const commands::Command& command = *requests_.in_flight().front().command;
+  if (ReplyMatcher::splits(answered(), command)) reader_.split_next_array();
   if (!asks_for_stream(command) || std::string_view("-|>*").contains(type)) return true;
-  ensure(queue_.size() == 1 && stream_.ahead == 0, "nothing is sent after SYNC until the node has accepted it");
-  stream_.output.append(requests_.unsent());
-  requests_ = {};
-  queue_.clear();
-  stream_.successor.reset();
-  stream_.mode = Stream::Mode::kReplicating;
+  writer_.begin_replication();
+  requests_.pop(now_ms_);
+  to_leader() += requests_.take_unsent();
+  attachment_.forget_successor();  // a deposed leader keeps sending the stream
   return false;
+}
+
+std::size_t ProxiedConnection::collected_max() const {
+  const bool wants_whole = session_.active() || routed_ != nullptr || position_.expects_message();
+  return std::max(ReplyReader::kWholeMax, wants_whole ? reader_.whole_reply_max() : 0);
 }
 
 // A reply cannot be passed on if it is for the proxy, or if earlier replies are missing.
 bool ProxiedConnection::can_pass_reply() const {
-  if (stream_.partial.empty() || is_note(stream_.partial)) return false;
-  if (is_push(stream_.partial)) return !routed_;
-  if (stream_.settled != 0 || queue_.empty()) return false;
-  return !routed_ || (passes_parts_ && outputs_.empty() && !queue_.front().has_parts);
+  if (reader_.partial().empty() || is_note(reader_.partial())) return false;
+  if (is_push(reader_.partial())) return routed_ == nullptr;
+  if (outcomes_.is_settling() || !requests_.any_in_flight()) return false;
+  return routed_ == nullptr ||
+         (routed_->allows_parts() && routed_->empty() && !requests_.in_flight().front().has_parts);
 }
 
 void ProxiedConnection::begin_passing() {
-  if (!can_pass_reply()) return;
-  stream_.long_reply = Stream::LongReply::kShown;
-  collected_ = std::exchange(stream_.partial, {});
-  if (is_push(collected_)) {
+  const std::string_view beginning = reader_.begin_passing();
+  if (is_push(beginning)) {
     position_.on_push();
-    show(collected_);
-  } else if (!answer_front(collected_)) {
-    stream_.long_reply = Stream::LongReply::kSuppressed;
+    reader_.append(beginning, client_.output());
+  } else if (!answer_front(beginning)) {
+    reader_.drop_rest();
   }
-  std::string().swap(collected_);
 }
 
 void ProxiedConnection::pass_part(std::string_view part) {
-  const bool is_last = stream_.scanner.ended();
-  if (routed_) {
-    outputs_.push_back({Output::Kind::kPart, std::string(part.substr(0, part.size() - (is_last ? 1 : 0)))});
-    if (is_last) outputs_.push_back({Output::Kind::kReply, std::string(1, part.back())});
-  } else if (stream_.long_reply == Stream::LongReply::kShown) {
-    append_to(client_.output(), part);
-  }
-  if (is_last) stream_.long_reply = Stream::LongReply::kNone;
+  if (routed_ == nullptr) return append_to(client_.output(), part);
+  const bool is_last = reader_.is_between_replies();
+  routed_->add(RoutedReplies::Kind::kPart, std::string(part.substr(0, part.size() - (is_last ? 1 : 0))));
+  if (is_last) routed_->add(RoutedReplies::Kind::kReply, std::string(1, part.back()));
 }
 
 void ProxiedConnection::take(std::string_view reply) {
   if (position_.expects_message()) return push(reply);
   if (reply.front() == protocol::kPositionType) return position_.on_line(reply);
-  if (stream_.paused && !is_note(reply) && !is_push(reply)) stream_.paused = false;
+  if (attachment_.paused() && !is_note(reply) && !is_push(reply)) attachment_.note_unpaused();
   if (protocol::has_mark(reply) && protocol::refusal_in(reply) == protocol::Refusal::kClosed) {
     client_.close(CloseReason::kClosedByNode);
   } else if (is_note(reply)) {
     on_note(protocol::Note(reply));
   } else if (is_push(reply)) {
     push(reply);
-  } else if (handshake_.pending()) {
+  } else if (attachment_.handshake().pending()) {
     on_handshake_reply(without_mark(reply));
-  } else if (!stream_.steps.empty()) {
+  } else if (state_.is_restoring()) {
     on_step_reply(reply);
   } else if (protocol::is_deferred(reply)) {
     on_deferral();
-  } else if (stream_.settled > 0 || (!matcher_.incomplete() && refuses(queue_.front(), reply))) {
-    session_.active() ? on_refusal(reply) : settle(queue_[stream_.settled], reply);
+  } else if (outcomes_.is_settling() || (!state_.is_inside_reply() && refuses(requests_.in_flight().front(), reply))) {
+    on_refusal(reply);
   } else {
-    static_cast<void>(answer_front(reply));
+    answer_front(reply);
   }
 }
 
 // Whether the reply belongs to no request: a published message, an invalidation, or a line of MONITOR.
 bool ProxiedConnection::is_push(std::string_view reply) const {
-  if (handshake_.pending() || matcher_.incomplete()) return false;
-  if (stream_.steps.empty() && stream_.settled == queue_.size()) return true;
-  if (reply.front() == '+') return answered_.monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
+  if (attachment_.handshake().pending() || state_.is_inside_reply()) return false;
+  if (!state_.is_restoring() && outcomes_.settled() == requests_.in_flight().size()) return true;
+  if (reply.front() == '+') return answered().monitors() && reply.size() > 1 && reply[1] >= '0' && reply[1] <= '9';
   if (reply.front() == '>') return !protocol::first_element(reply).ends_with("subscribe");
-  return reply.front() == '*' && answered_.subscribed() && !answered_.resp3() &&
+  return reply.front() == '*' && answered().subscribed() && !answered().resp3() &&
          protocol::first_element(reply).ends_with("message");
 }
 
-// Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
-bool ProxiedConnection::refuses(const Request& request, std::string_view reply) const {
-  if (!protocol::has_mark(reply)) return false;  // a script can return any error, even after writing
-  if (is_misrouted(reply)) return !routed_;      // the next connection will be handed over to a router
-  if (is_redirect(reply)) return true;
-  if (!is_in_doubt(reply)) return false;
-  // A read that goes through the log can get INDOUBT too. A second one in a term is final.
-  const bool session_tells = session_.active() && (request.recorded || (!request.in_doubt && !request.queued));
-  return session_tells ? oldest_.doubted_term != term() : resends_by_id(request);
+// Each part takes the notes that concern it. Unknown ones are ignored, so that later releases can add some.
+void ProxiedConnection::on_note(const protocol::Note& note) {
+  attachment_.on_note(note);
+  session_.on_note(note);
+  if (!outcomes_.is_settling()) requests_.on_note(note);
+  if (state_.on_note(note)) push(answered().cache_flush());
+  if (note.as<protocol::note::Missed>()) client_.close(CloseReason::kMissedMessage);
 }
 
 // Takes the next part of the reply to the oldest request. Returns whether the client gets that part.
 bool ProxiedConnection::answer_front(std::string_view reply) {
-  ensure(!queue_.empty(), "a reply that is no push message has a request");
-  const Request& request = queue_.front();
+  ensure(requests_.any_in_flight(), "a reply that is no push message has a request");
+  const SentRequest& request = requests_.in_flight().front();
+  const commands::Command& command = *request.command;
   const bool misrouted = is_misrouted(reply);
   if (!misrouted) reply = without_mark(reply);
   std::string cancelled;
   if (request.discards && reply.front() != '-') {
-    reply = cancelled = answered_.reply_to_cancelled_exec();
+    reply = cancelled = answered().reply_to_cancelled_exec();
   } else if (request.discards) {
     client_.close(CloseReason::kStateLost);  // the user may not run DISCARD, so the transaction stays open
   }
-  if (misrouted || request.command->id == CommandId::kClientProxied) misrouted_ = misrouted;
-  if (misrouted && !oldest_.retry_as.empty()) outputs_.push_back({Output::Kind::kRetryAs, oldest_.retry_as});
+  if (misrouted || command.id == CommandId::kClientProxied) session_.set_misrouted(misrouted);
+  if (misrouted && routed_ != nullptr && !requests_.oldest().retry_as.empty()) {
+    routed_->add(RoutedReplies::Kind::kRetryAs, requests_.oldest().retry_as);
+  }
   const ReplyMatcher::Verdict verdict =
-      matcher_.take(answered_, *request.command, requests_.unanswered().substr(0, request.size), without_mark(reply));
+      state_.take_reply(command, requests_.unanswered().substr(0, request.size), without_mark(reply));
   if (is_in_doubt(reply)) ++doubts_;
-  if (!matcher_.incomplete()) session_.answered(*request.command, reply);
+  if (!state_.is_inside_reply()) session_.answered(command, reply);
   // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
   if (!verdict.shown && (request.discards || is_in_doubt(reply))) client_.close(CloseReason::kHiddenError);
-  if (verdict.failed) sent_is_stale_ = true;
-  if (verdict.shown) show(reply);
-  if (matcher_.incomplete()) return verdict.shown;
-  end_output(stream_.long_reply == Stream::LongReply::kNone ? Output::Kind::kReply : Output::Kind::kPart);
-  client_.answered(request.size, commands::may_block(*request.command) && !request.queued);
-  if (request.command->id == CommandId::kQuit && !verdict.failed) client_.close(CloseReason::kClientLeft);
-  if (asks_for_stream(*request.command)) stream_.cancel_replication();
-  requests_.mark_answered(request.size);
-  queue_.pop_front();
-  oldest_.since_ms = answered_ms_ = now_ms_;
-  oldest_.interrupted = oldest_.blocked = false;
-  oldest_.rank = oldest_.doubted_term = 0;
-  oldest_.retry_as.clear();
+  if (verdict.shown) reader_.append(reply, client_.output());
+  if (state_.is_inside_reply()) return verdict.shown;
+  end_output(reader_.is_passing() ? RoutedReplies::Kind::kPart : RoutedReplies::Kind::kReply);
+  client_.answered(request.size, commands::may_block(command) && !request.queued);
+  if (command.id == CommandId::kQuit && !verdict.failed) client_.close(CloseReason::kClientLeft);
+  if (asks_for_stream(command)) writer_.cancel_replication();
+  requests_.pop(now_ms_);
+  outcomes_.forget_doubt();
   return verdict.shown;
 }
 
 void ProxiedConnection::push(std::string_view message) {
   position_.on_push();
   session_.pushed(message);
-  show(message);
-  if (!message.empty()) end_output(Output::Kind::kPush);
+  reader_.append(message, client_.output());
+  if (!message.empty()) end_output(RoutedReplies::Kind::kPush);
 }
 
-// Adds to the client's output. A collected reply is moved there, so the caller must not use its bytes afterwards.
-void ProxiedConnection::show(std::string_view reply) {
-  const bool is_collected = reply.data() == collected_.data() && reply.size() == collected_.size();
-  if (is_collected) return move_to_end(client_.output(), std::exchange(collected_, {}));
-  append_to(client_.output(), reply);
+void ProxiedConnection::end_output(RoutedReplies::Kind kind) {
+  if (routed_ != nullptr) routed_->add(kind, std::exchange(client_.output(), {}));
 }
 
 // Continues with the oldest unanswered request, in the state that the answered ones have left.
 void ProxiedConnection::rewind() {
   requests_.rewind();
-  sent_ = answered_;
-  sent_is_stale_ = false;
+  state_.rewind();
 }
 
 void ProxiedConnection::check_invariants() const {
   if (client_.closing()) return;
-  ensure(stream_.ahead <= requests_.unsent().size(), "the leader has only what the client has sent");
-  ensure(queue_.empty() != requests_.any_in_flight(), "the queue has the requests that are sent and unanswered");
-  ensure(stream_.settled == 0 || stream_.settled < queue_.size(),
-         "the connection is left once all its requests have an outcome");
-  ensure(queue_.empty() || (open() && stream_.steps.empty()),
-         "requests go only to a leader that has the connection's state");
-  ensure(!matcher_.incomplete() || !queue_.empty(), "a request is kept until its reply is complete");
+  ensure(writer_.ahead() <= requests_.unsent().size(), "the leader has only what the client has sent");
+  ensure(!outcomes_.is_settling() || outcomes_.settled() < requests_.in_flight().size(),
+         "a leader is left once all its requests have an outcome");
+  ensure(!requests_.any_in_flight() || (attachment_.open() && !state_.is_restoring() && !outcomes_.is_awaited()),
+         "requests go only to a leader that has the connection's state, and knows what has run");
+  ensure(!state_.is_inside_reply() || requests_.any_in_flight(), "a request is kept until its reply is complete");
 }
 
-// Handles a push message from the leader to the proxy. Unknown kinds are ignored, so that later releases can add some.
-void ProxiedConnection::on_note(const protocol::Note& note) {
-  using namespace protocol::note;
-  const bool about_oldest = stream_.settled == 0 && !queue_.empty() && commands::may_block(*queue_.front().command);
-  if (note.as<Transfer>()) {
-    stream_.transferring = true;
-  } else if (const auto moved = note.as<Moved>()) {
-    stream_.successor = moved->leader;
-  } else if (note.as<Paused>()) {
-    stream_.paused = true;
-  } else if (note.as<Renew>()) {
-    session_.renew();
-  } else if (const auto login = note.as<Login>()) {
-    answered_.keep_login_ticket(login->user, login->ticket);
-  } else if (note.as<Missed>()) {
-    client_.close(CloseReason::kMissedMessage);
-  } else if (note.as<Forwarding>() || note.as<Forwarded>()) {
-    session_.set_awaits_forwarding(note.as<Forwarding>().has_value());
-  } else if (note.as<Blocked>() && about_oldest) {
-    oldest_.blocked = true;
-  } else if (const auto rank = note.as<Rank>(); rank && about_oldest) {
-    oldest_.rank = rank->rank;
-  } else if (const auto retry = note.as<RetryAs>(); retry && about_oldest) {
-    oldest_.retry_as = retry->request;
-    oldest_.blocked = true;
-  } else if (const auto watches = note.as<Watches>()) {
-    answered_.describe_watches(watches->description);
-  } else if (const auto verified = note.as<Verified>()) {
-    answered_.watches_verified(verified->index);
-  } else if (note.as<Invalidations>()) {
-    answered_.receive_invalidations();
-    if (std::exchange(deferred_state_, DeferredState::kNone) != DeferredState::kNone) push(answered_.cache_flush());
+// ---- Arriving at a leader
+
+void ProxiedConnection::connected() {
+  ensure(!requests_.any_in_flight(), "a stream is opened only when the previous one is settled");
+  const RequestQueue::Oldest& oldest = requests_.oldest();
+  std::optional<Handshake::InterruptedWait> wait;
+  if (oldest.interrupted) wait = {.waited_ms = now_ms_ - oldest.since_ms, .rank = oldest.rank};
+  to_leader() = attachment_.begin(wait);
+}
+
+void ProxiedConnection::on_handshake_reply(std::string_view reply) {
+  using enum Handshake::Outcome;
+  switch (const auto outcome = attachment_.handshake().on_reply(reply, answered(), requests_.oldest().interrupted)) {
+    case kAccepted:
+      if (!attachment_.accept(client_)) return leave_leader();
+      state_.note_accepted();
+      if (!outcomes_.is_awaited()) return restore();
+      return state_.send_step({.request = session_.outcome_request(), .kind = Step::Kind::kMayFail}, to_leader());
+    case kTryAnother:
+      note_refusal(reply);
+      return leave_leader();
+    case kRejected:
+      answer_decided();
+      push(reply);
+      return client_.close(CloseReason::kRejected);
+    case kDismissed:
+    case kStateLost:
+      answer_decided();
+      client_.close(outcome == kDismissed ? CloseReason::kClosedByNode : CloseReason::kStateLost);
   }
+}
+
+void ProxiedConnection::restore() {
+  const bool is_for_router = routed_ != nullptr && authenticated();
+  ConnectionState::Move move{.reports_lost_watches = is_for_router};
+  resume_messages(move);
+  if (is_for_router) move.after_login = outcomes_.id_resends().announcement(answered(), requests_.unanswered());
+  if (const Handshake& handshake = attachment_.handshake(); handshake.sends_address()) {
+    state_.send_step({.request = handshake.address_request(), .kind = Step::Kind::kMayFail}, to_leader());
+  }
+  state_.restore(move, to_leader());
+  session_.connected();  // `send_requests` begins it, as the last step
+  if (!state_.is_restoring()) finish_restoring();
+}
+
+// Adds the requests with which a subscriber continues at a new leader.
+void ProxiedConnection::resume_messages(ConnectionState::Move& move) {
+  const bool is_subscribed = answered().subscribed();
+  if (!is_subscribed) position_ = {};
+  protocol::ReplayMessages replay;
+  const std::uint64_t waiting_since_ms = std::max(requests_.waiting_since_ms(), requests_.oldest().since_ms);
+  auto parser = resp::RequestParser::without_limits();
+  if (now_ms_ >= waiting_since_ms + kUsualHandshakeMax_ms && begins_with_request(parser, requests_.unanswered()) &&
+      command_of(parser.arguments()).changes_subscriptions()) {
+    replay.changes_waited_ms = now_ms_ - waiting_since_ms;
+    if (!is_subscribed) position_.begin_at(waiting_since_ms + 1);
+  }
+  if (position_.is_known()) {
+    move.set_position = position_.request(now_ms_);
+    move.replay = protocol::encode(replay);
+    position_.set_replay_paused(replay.changes_waited_ms.has_value());
+  }
+  const std::optional<protocol::CheckMissed> question = gap_.take_question(now_ms_);
+  if (question && is_subscribed) move.check_missed = protocol::encode(*question);
+}
+
+// The session begins again, because the leader has numbered a request that the session does not know.
+void ProxiedConnection::resume_replay() {
+  if (!may_send() || !requests_.unanswered().empty()) return;
+  position_.set_replay_paused(false);
+  state_.send_step({.request = protocol::encode(protocol::ReplayMessages{}), .kind = Step::Kind::kMayFail},
+                   to_leader());
+  session_.renew();
+  send_requests();
+}
+
+void ProxiedConnection::on_step_reply(std::string_view reply) {
+  if (is_misrouted(reply) || is_redirect(reply)) {
+    if (is_misrouted(reply)) state_.answered().break_watch();  // a watched key has moved to another shard
+    note_refusal(reply);
+    return leave_leader();
+  }
+  reply = without_mark(reply);
+  if (const std::optional<CloseReason> failure = state_.on_step_reply(reply)) return client_.close(*failure);
+  if (outcomes_.is_awaited()) return on_outcome(reply);
+  session_.on_step_reply(reply);
+  if (!state_.is_restoring()) finish_restoring();
+}
+
+void ProxiedConnection::on_outcome(std::string_view reply) {
+  const bool any_has_run = outcomes_.learn(reply);
+  if (any_has_run && routed_ != nullptr) session_.set_awaits_forwarding(true);  // the note may have been lost
+  answer_decided();
+  if (!answered().can_rebuild()) client_.close(CloseReason::kStateLost);
+  if (!client_.closing()) restore();
+}
+
+// The function also runs after a session was renewed at the same leader.
+void ProxiedConnection::finish_restoring() {
+  // Make a tracking client flush its cache: it has missed all invalidations since the previous stream ended.
+  if (gap_.has_begun() || state_.has_assumption()) push(answered().cache_flush());
+  gap_.end();
+  if (!session_.needs_begin()) gap_.on_later_reply();
+  attachment_.note_restored();
+  rewind();
+}
+
+// The leader has run neither the oldest request nor any later one. It forgets what they have done to the transaction
+// and the watched keys, and gets all of them again.
+void ProxiedConnection::on_deferral() {
+  session_.deferred(*requests_.in_flight().front().command);
+  writer_.restart();
+  rewind();
+  if (!answered().keeps_transaction()) return client_.close(CloseReason::kStateLost);
+  state_.restore_after_deferral(to_leader());
+}
+
+// ---- Leaving a leader
+
+// Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
+bool ProxiedConnection::refuses(const SentRequest& request, std::string_view reply) const {
+  if (!protocol::has_mark(reply)) return false;        // a script can return any error, even after writing
+  if (is_misrouted(reply)) return routed_ == nullptr;  // the next stream will be handed over to a router
+  return is_redirect(reply) ||
+         (is_in_doubt(reply) && outcomes_.may_resolve_doubt(request, attachment_.term(), now_ms_));
+}
+
+void ProxiedConnection::on_refusal(std::string_view reply) {
+  if (!session_.active()) return settle(reply);
+  note_refusal(reply);
+  outcomes_.refuse(requests_.in_flight(), reply, attachment_.term());
+  leave_leader();
+}
+
+// Takes the reply to a request that was refused, or that came after a refused one. Without a session no later leader
+// can tell what has run, so the proxy waits for the node's reply to every request.
+void ProxiedConnection::settle(std::string_view reply) {
+  Outcomes::Requests& in_flight = requests_.in_flight();
+  const SentRequest& request = in_flight[outcomes_.settled()];
+  if (refuses(request, reply)) {
+    note_refusal(reply);
+    outcomes_.settle_refusal(in_flight, reply, attachment_.term(), now_ms_);
+  } else {
+    // Only the oldest request's multi-part reply can be matched.
+    if (request.has_parts && without_mark(reply).front() != '-') client_.close(CloseReason::kReplyCut);
+    outcomes_.settle_reply(in_flight, reply);
+  }
+  if (outcomes_.settled() == in_flight.size() && !client_.closing()) leave_leader();
+}
+
+void ProxiedConnection::note_refusal(std::string_view refusal) {
+  attachment_.note_refusal(refusal);
+  if (is_misrouted(refusal) && routed_ == nullptr) attachment_.await_router(now_ms_);
+}
+
+// Returns true if the leader may have sent a subscriber old messages that have not arrived.
+bool ProxiedConnection::lags_in_messages() const {
+  return answered().subscribed() && (gap_.may_lag() || session_.paused() || is_message(reader_.partial()));
+}
+
+// Returns why the client would have to be closed if the stream were lost now, or nothing.
+std::optional<CloseReason> ProxiedConnection::cost_of_leaving() const {
+  const auto shuts_down = [](const SentRequest& request) { return request.command->id == CommandId::kShutdown; };
+  if (client_.closing()) return client_.close_reason();
+  if (std::ranges::any_of(requests_.in_flight(), shuts_down)) return CloseReason::kShutdown;
+  if (sent_all()) return CloseReason::kClientLeft;
+  if (writer_.is_raw()) return writer_.replicates() ? CloseReason::kStreamCut : CloseReason::kProtocolError;
+  if (reader_.is_passing() || state_.is_inside_reply()) return CloseReason::kReplyCut;
+  if (lags_in_messages() && !position_.is_known()) return CloseReason::kMissedMessage;
+  // A request that seemed queued by MULTI may have run.
+  if (state_.is_stale() && requests_.any_in_flight() && !session_.active()) return CloseReason::kStateLost;
+  return std::nullopt;
+}
+
+bool ProxiedConnection::can_move() const {
+  const auto would_fail = [this](const SentRequest& request) { return outcomes_.would_fail(request); };
+  return attachment_.open() && !cost_of_leaving() && std::ranges::none_of(requests_.in_flight(), would_fail);
+}
+
+void ProxiedConnection::lost(std::uint64_t complete_ms) {
+  attachment_.note_heard(complete_ms);
+  if (const std::optional<CloseReason> reason = cost_of_leaving()) return client_.close(*reason);
+  if (attachment_.open()) gap_.begin_in_stream(lags_in_messages() ? 0 : attachment_.heard_ms());
+  attachment_.note_lost();
+  outcomes_.lose(requests_.in_flight(), state_.is_stale());
+  leave_leader();
+}
+
+void ProxiedConnection::closed() {
+  if (attachment_.open()) attachment_.handshake().closed_by_leader();
+  lost(now_ms_);
+}
+
+// A client that closes now cannot count on its requests running before those of its next connection.
+void ProxiedConnection::note_cut_off() {
+  attachment_.note_cut_off();
+  if (attachment_.is_too_late_for(client_)) refuse_waiting(kTooLate);
+}
+
+void ProxiedConnection::shard_replaced() {
+  if (attachment_.handshake().term() == 0 || planted::is(planted::Bug::kResentAfterRestore)) return;
+  if (!client_.closing()) lost();
+  if (!client_.closing()) answer_decided();
+  client_.close(CloseReason::kShardReplaced);
+}
+
+void ProxiedConnection::leave_leader() {
+  if (requests_.any_in_flight()) {
+    outcomes_.abandon(requests_.withdraw());
+    if (!outcomes_.is_awaited()) answer_decided();
+  }
+  session_.leave();
+  if (attachment_.open()) gap_.begin(now_ms_);
+  attachment_.leave(/*is_restored=*/!state_.is_restoring());
+  gap_.on_stream_end();
+  position_.on_stream_end();
+  writer_.reset();
+  reader_.reset();
+  state_.drop_steps();
+  rewind();
+  requests_.compact();
+  if (attachment_.is_too_late_for(client_)) refuse_waiting(kTooLate);
+}
+
+// ---- Answering without a leader
+
+// Answers the previous leader's requests that must not be sent again.
+void ProxiedConnection::answer_decided() {
+  requests_.reinstate(outcomes_.take_decided());
+  while (requests_.any_in_flight() && !state_.is_inside_reply()) {
+    SentRequest& request = requests_.in_flight().front();
+    if (request.reply.empty()) {
+      answer_unsent(request.in_doubt ? Outcomes::kInDoubt : kOvertaken);
+    } else {
+      answer_whole(std::exchange(request.reply, {}));
+    }
+  }
+  // A command that seemed queued has run, and part of its reply is missing.
+  if (state_.is_inside_reply()) client_.close(CloseReason::kReplyCut);
+  rewind();
+}
+
+void ProxiedConnection::answer_whole(std::string_view reply) {
+  resp::ReplyScanner parts;
+  if (ReplyMatcher::splits(answered(), *requests_.in_flight().front().command)) parts.split_next_array();
+  do {
+    const std::string_view part = reply.substr(0, parts.scan(reply));
+    reply.remove_prefix(part.size());
+    answer_front(part);
+  } while (state_.is_inside_reply() && !reply.empty());
+}
+
+// Answers the oldest request without a leader. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
+void ProxiedConnection::answer_unsent(std::string_view refusal) {
+  SentRequest& request = requests_.in_flight().front();
+  const commands::Command& command = *request.command;
+  request.discards = false;  // the error is not the reply to a DISCARD
+  std::string_view reply = request.has_id && !is_misrouted(refusal) ? Outcomes::kInDoubt : refusal;
+  if (answered().queues(command)) {
+    if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
+  } else if (command.id == CommandId::kWatch && is_misrouted(refusal)) {
+    answer_front(refusal);
+    return;
+  } else if (prepares(command) && is_valid_in(answered(), command)) {
+    reply = "+OK\r\n";
+  }
+  const bool shown = answer_front(reply);
+  if (command.id == CommandId::kWatch) state_.answered().break_watch();
+  if (reply.front() == '-' && !shown) client_.close(CloseReason::kHiddenError);
+  if (reply.front() == '-' && is_relied_on(command)) {
+    client_.close(command.id == CommandId::kQuit ? CloseReason::kClientLeft : CloseReason::kStateLost);
+  }
+}
+
+// Puts the oldest waiting request in flight without sending it, so that it can be answered. Returns false if there is
+// none, and otherwise `parser` describes it.
+bool ProxiedConnection::queue_next_waiting(resp::RequestParser& parser) {
+  ensure(!attachment_.open() && !awaits_reply(), "the proxy answers only requests that no leader has");
+  if (client_.closing() || !begins_with_request(parser, requests_.unanswered())) return false;
+  SentRequest request = state_.describe(command_of(parser.arguments()), parser.arguments(), false, now_ms_);
+  request.size = parser.consumed();
+  requests_.push(std::move(request), now_ms_);
+  return true;
+}
+
+void ProxiedConnection::give_up_outcome() {
+  if (attachment_.open()) return;
+  session_.set_awaits_forwarding(false);
+  answer_decided();
+}
+
+bool ProxiedConnection::refuse_next(std::string_view error) {
+  auto parser = resp::RequestParser::without_limits();
+  if (!queue_next_waiting(parser)) return false;
+  answer_unsent(error);
+  return true;
+}
+
+std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
+  if (attachment_.open()) return 0;
+  give_up_outcome();
+  const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
+  auto parser = resp::RequestParser::without_limits();
+  const std::size_t waiting = requests_.unanswered().size();
+  std::size_t refused = 0;
+  Attachment::Outage& outage = attachment_.outage();
+  outage.read_to_refuse = 0;
+  while (client_.half_closed() || waiting - requests_.unanswered().size() < kLeaderlessMax) {
+    if (!queue_next_waiting(parser)) {
+      // A request of many arguments does not announce its size, so it may double until the next call.
+      const std::size_t received = requests_.unanswered().size();
+      outage.read_to_refuse = received + std::max(received, parser.needed());
+      break;
+    }
+    // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
+    const bool is_echo = requests_.in_flight().front().command->id == CommandId::kEcho;
+    const bool echoes = std::exchange(outage.has_refused, true) && is_echo && !answered().subscribed();
+    std::string echo;
+    if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
+    answer_unsent(echoes ? echo : refusal);
+    if (!echoes) ++refused;
+  }
+  requests_.compact();
+  if (client_.half_closed()) client_.close(waiting == 0 ? CloseReason::kClientLeft : CloseReason::kAbandoned);
+  return refused;
 }
 
 }  // namespace redraft::proxy

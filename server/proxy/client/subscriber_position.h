@@ -31,7 +31,13 @@ class SubscriberPosition {
     progress_ = {*announced_, *announced_ == progress_.position ? progress_.copies + 1 : 1};
     announced_.reset();
   }
-  void on_stream_end() { announced_.reset(); }
+  void on_stream_end() {
+    announced_.reset();
+    replay_is_paused_ = false;
+  }
+  // Says whether the leader holds older messages back for the changes of subscriptions that have waited for it.
+  void set_replay_paused(bool paused) { replay_is_paused_ = paused; }
+  [[nodiscard]] bool has_paused_replay() const { return replay_is_paused_; }
 
   // Records that the client counts as subscribed from this time on, although no leader of the shard knows that yet.
   void begin_at(std::uint64_t time_ms) { subscribed_ms_ = subscribed_ms_.value_or(time_ms); }
@@ -46,6 +52,7 @@ class SubscriberPosition {
   protocol::MessageProgress progress_;
   std::optional<protocol::MessagePosition> announced_;
   std::optional<std::uint64_t> subscribed_ms_;
+  bool replay_is_paused_ = false;
 };
 
 }  // namespace redraft::proxy

@@ -54,13 +54,13 @@ void WriteSession::renew() {
   if (state_ != State::kDetached) state_ = active() ? State::kRenewalDue : State::kDue;
 }
 
-std::string WriteSession::begin_request(bool misrouted) {
+std::string WriteSession::begin_request() {
   ensure(needs_begin(), "a session begins only when that is due");
   state_ = State::kInactive;
   return protocol::encode(protocol::BeginSession{.wanted = wanted_ ? protocol::BeginSession::kWithDeferral : 0,
                                                  .previous_term = term_,
                                                  .previous_connection = connection_,
-                                                 .misrouted = misrouted,
+                                                 .misrouted = misrouted_,
                                                  .ticket = ticket_.value_or(0),
                                                  .awaits_forwarding = awaits_forwarding_});
 }
@@ -80,6 +80,12 @@ void WriteSession::on_step_reply(std::string_view reply) {
     if (is_due) renew();
   }
   new_read_ = write_ = sure_write_ = sent_write_ = prefaced_write_ = unconfirmed_bytes_ = 0;
+}
+
+void WriteSession::on_note(const protocol::Note& note) {
+  if (note.as<protocol::note::Renew>()) renew();
+  if (note.as<protocol::note::Forwarding>()) awaits_forwarding_ = true;
+  if (note.as<protocol::note::Forwarded>()) awaits_forwarding_ = false;
 }
 
 void WriteSession::deferred(const commands::Command& oldest) {

@@ -11,6 +11,7 @@
 
 #include "server/commands/command.h"
 #include "server/proxy/client/connection_state.h"
+#include "server/proxy_protocol/notes.h"
 
 namespace redraft::proxy {
 
@@ -40,15 +41,15 @@ class WriteSession {
     if (std::exchange(wanted_, wanted) != wanted) renew();
   }
   [[nodiscard]] bool needs_begin() const { return state_ == State::kDue || state_ == State::kRenewalDue; }
-  // Returns the request that begins a session at the current leader, and ends the previous one. With `misrouted`, the
-  // leader refuses requests for data until the router resumes, as the previous leader did.
-  [[nodiscard]] std::string begin_request(bool misrouted);
+  // Returns the request that begins a session at the current leader, and ends the previous one.
+  [[nodiscard]] std::string begin_request();
   // Takes the reply to `begin_request`, and ignores other replies.
   void on_step_reply(std::string_view reply);
   // Returns true if the leader keeps a session. It may then answer a request with -DEFERRED.
   [[nodiscard]] bool active() const { return state_ == State::kActive || state_ == State::kRenewalDue; }
   // Call it for -DEFERRED, with the oldest unanswered request. The session begins again, which confirms all replies.
   void deferred(const commands::Command& oldest);
+  void on_note(const protocol::Note& note);
   // Call it when the connection to the leader ends.
   void leave() { state_ = State::kDetached; }
   // Returns the request that asks the next leader for the replies that the last one has not delivered.
@@ -69,7 +70,11 @@ class WriteSession {
   // With `confirms_all`, it confirms even a few short replies.
   [[nodiscard]] std::string take_preface(bool confirms_all = false);
 
-  // ---- With shards: whether the home shard may lack a message of this session. Each new leader is asked again.
+  // ---- With shards. Each new leader is told these two facts.
+  // A request was for another shard, so the leader refuses requests for data until the router resumes.
+  void set_misrouted(bool misrouted) { misrouted_ = misrouted; }
+  [[nodiscard]] bool is_misrouted() const { return misrouted_; }
+  // The home shard may lack a message of this session.
   void set_awaits_forwarding(bool awaits) { awaits_forwarding_ = awaits; }
   [[nodiscard]] bool awaits_forwarding() const { return awaits_forwarding_; }
 
@@ -100,6 +105,7 @@ class WriteSession {
   bool wanted_ = true;
   bool leader_renames_ = false;
   bool leader_logs_publish_ = false;
+  bool misrouted_ = false;
   bool awaits_forwarding_ = false;
   bool paused_ = false;
   std::uint64_t term_ = 0;  // of the active session, or else of the last one

@@ -50,20 +50,17 @@ void answer_with(RequestGroup& group, std::string_view reply) {
 
 RequestRouter::RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
                              std::uint64_t now_ms)
-    : RequestRouter(own, own.hand_over(), sockets, routes, now_ms) {}
-
-RequestRouter::RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover,
-                             ShardConnections::Sockets& sockets, ShardDirectory& routes, std::uint64_t now_ms)
     : own_(own),
       routes_(routes),
-      replies_(client_.output(), handover.reply_mode),
+      replies_(client_.output(), own.state().answered().take_reply_mode()),
       connections_(own, sockets, routes),
       created_ms_(now_ms),
       now_ms_(now_ms),
       active_ms_(now_ms) {
-  client_.output() = std::move(handover.replies);
-  client_.received(handover.requests.size(), now_ms);
-  grouper_.append(handover.requests);
+  client_.output() = std::exchange(own.client().output(), {});
+  const std::string requests = RoutedConnection::take_over(own);
+  client_.received(requests.size(), now_ms);
+  grouper_.append(requests);
 }
 
 // ---- The client's side
@@ -159,7 +156,7 @@ bool RequestRouter::awaits_change_of_users() {
 }
 
 void RequestRouter::close_if_finished() {
-  if (!groups_.empty() || connections_.subscribed() || own_.state().monitors()) active_ms_ = now_ms_;
+  if (!groups_.empty() || connections_.subscribed() || own_.state().answered().monitors()) active_ms_ = now_ms_;
   const std::uint64_t timeout_ms = routes_.idle_timeout_ms();
   if (timeout_ms != 0 && now_ms_ > active_ms_ + timeout_ms) client_.close(CloseReason::kIdleTimeout);
   if (!client_.half_closed()) return;
@@ -174,8 +171,9 @@ void RequestRouter::close_if_finished() {
   const RequestGroup& oldest = groups_.front();
   if (oldest.progress != Progress::kSent || !commands::may_block(*oldest.command)) return;
   ProxiedConnection& connection = connections_.connection(oldest.shard);
-  const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.open();
-  const bool blocked = client_.gave_up() || connection.blocked() || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
+  const bool is_last = groups_.size() == 1 && !oldest.exclusive && connection.attachment().open();
+  const bool blocked =
+      client_.gave_up() || connection.requests().oldest().blocked || now_ms_ >= oldest.sent_ms + kBlockedAfter_ms;
   if ((is_last || blocked) && !connection.client().half_closed()) connection.hang_up();
 }
 
@@ -214,7 +212,7 @@ void RequestRouter::drop_unsent_groups() {
 
 // The connections to other shards take the id that the own shard gives the client. They go without if it has no leader.
 bool RequestRouter::awaits_client_id() const {
-  return !own_.open() && !own_.searching() && now_ms_ < created_ms_ + kClientIdWait_ms;
+  return !own_.attachment().open() && !own_.attachment().searching() && now_ms_ < created_ms_ + kClientIdWait_ms;
 }
 
 void RequestRouter::send_groups() {
@@ -232,7 +230,7 @@ void RequestRouter::send_groups() {
 // A transaction would end the client's WATCH, and its reads on other shards would not be tracked.
 bool RequestRouter::may_batch() const {
   return in_flight_ == 0 && groups_[next_].batchable && next_ + 1 < groups_.size() && routes_.orders_across_shards() &&
-         own_.state().reads_plainly() && !connections_.subscribed() && !connections_.shard_of_watches() &&
+         own_.state().answered().reads_plainly() && !connections_.subscribed() && !connections_.shard_of_watches() &&
          !connections_.prepared_shard();
 }
 
@@ -257,7 +255,7 @@ bool RequestRouter::try_send(RequestGroup& group) {
   if (group.target == Target::kEveryShard && !continues && !group.pinned) return try_send_to_all(group);
   const ShardId shard = continues ? *prepared : shard_for(group);
   if (in_flight_ > 0 && !may_follow(group, shard)) return false;
-  const ConnectionState& state = connections_.connection(shard).state();
+  const ConnectionState& state = connections_.connection(shard).state().answered();
   if (connections_.syncing()) return false;
   if (continues && (group.command->id == CommandId::kExec || !state.in_transaction())) {
     const std::optional<ConnectionState::Step> preparation = state.preparation();
@@ -297,7 +295,7 @@ ShardId RequestRouter::shard_for(const RequestGroup& group) const {
   if (group.pinned) return group.shard;
   if (group.command->id == CommandId::kReset) return kOwnShard;
   // In RESP2 a subscriber may send few commands, and only that shard refuses the others.
-  if (connections_.subscribed() && (!own_.state().resp3() || (group.has_transaction && group.exclusive))) {
+  if (connections_.subscribed() && (!own_.state().answered().resp3() || (group.has_transaction && group.exclusive))) {
     return connections_.shard_of_channels();
   }
   if (group.has_transaction || group.command->id == CommandId::kWatch || group.target == Target::kWatches) {
@@ -347,7 +345,7 @@ void RequestRouter::send(RequestGroup& group, ShardId shard) {
   if (group.may_write && group.target == Target::kSlot) last_write_shard_ = shard;
   if (repeats_preparation && preparation_writes_) last_write_shard_ = shard;
   if (group.exclusive) exclusive_ = &group;
-  group.doubts = connections_.connection(shard).id_resends().doubts();
+  group.doubts = connections_.connection(shard).outcomes().id_resends().doubts();
   ++in_flight_;
   const std::size_t count = (repeats_preparation ? group.preparation.replies : 0) + group.count;
   if (repeats_preparation) {
@@ -462,8 +460,9 @@ void RequestRouter::redirect(RequestGroup& group, bool overtaken) {
   if (group.watching && (is_exec || group.command->id == CommandId::kWatch)) {
     // The watched keys cannot follow the transaction to another shard.
     ProxiedConnection& connection = connections_.connection(group.shard);
-    if (!is_exec) connection.break_watch();
-    return answer_with(group, is_exec ? connection.state().reply_to_cancelled_exec() : std::string("+OK\r\n"));
+    if (!is_exec) connection.state().break_watch();
+    return answer_with(group,
+                       is_exec ? connection.state().answered().reply_to_cancelled_exec() : std::string("+OK\r\n"));
   }
   if (now_ms_ > group.sent_ms + kBlockedAfter_ms && commands::may_block(*group.command)) group.redirects = 0;
   // A refusal without a hint is caused by an earlier request, so it does not count toward this one's limit.

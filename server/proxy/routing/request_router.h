@@ -22,7 +22,7 @@ namespace redraft::proxy {
 // shard's failovers. Like it, this class has no sockets or clock.
 class RequestRouter final : private ShardConnections::Listener {
  public:
-  // Takes over the client of `own`, for which `can_hand_over` must be true.
+  // Takes over the client of `own`, for which RoutedConnection::can_take_over must be true.
   RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
                 std::uint64_t now_ms);
 
@@ -34,7 +34,6 @@ class RequestRouter final : private ShardConnections::Listener {
   // Takes the place of `advance` if the connections have only got messages. Returns false if those must wait.
   [[nodiscard]] bool pass_messages();
 
-  // These have the same meaning as in ProxiedConnection.
   [[nodiscard]] bool is_between_requests() const {
     return groups_.empty() && grouper_.rest().empty() && !connections_.prepared_shard();
   }
@@ -47,9 +46,6 @@ class RequestRouter final : private ShardConnections::Listener {
  private:
   using Progress = RequestGroup::Progress;
   using Target = RequestGroup::Target;
-
-  RequestRouter(ProxiedConnection& own, ProxiedConnection::Handover handover, ShardConnections::Sockets& sockets,
-                ShardDirectory& routes, std::uint64_t now_ms);
 
   void form_groups();
   void drop_unsent_groups();

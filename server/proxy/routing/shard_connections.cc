@@ -12,7 +12,7 @@ namespace redraft::proxy {
 
 ShardConnections::ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardDirectory& routes)
     : sockets_(sockets), routes_(routes) {
-  peers_[kOwnShard].proxied = &own;
+  peers_.try_emplace(kOwnShard, &own);
   spread_state(kOwnShard);
   follows_all_shards_ = true;  // the cluster had one shard so far
 }
@@ -21,11 +21,12 @@ ProxiedConnection& ShardConnections::connection(ShardId shard) {
   if (const auto found = peers_.find(shard); found != peers_.end()) return *found->second.proxied;
   const ProxiedConnection& own = *peers_.at(kOwnShard).proxied;
   ProxiedConnection& added = sockets_.connect(shard);
-  added.belong_to(own);
-  Peer& peer = peers_.emplace(shard, Peer{&added}).first->second;
-  sync(shard, peer, own.state());
-  if (follows_all_shards_ && subscriber_ && state(*subscriber_).needs_events_of_all_shards() && !added.open()) {
-    added.defer_state_since(peers_.at(*subscriber_).proxied->subscribed_ms());
+  added.attachment().handshake().share_id(own.attachment().handshake());
+  Peer& peer = peers_.try_emplace(shard, &added).first->second;
+  sync(shard, peer, state(kOwnShard));
+  if (follows_all_shards_ && subscriber_ && state(*subscriber_).needs_events_of_all_shards() &&
+      !added.attachment().open()) {
+    peer.routed.assume_state_since(peers_.at(*subscriber_).proxied->state().subscribed_ms());
     forget_syncs(peer);
   }
   return added;
@@ -47,14 +48,14 @@ void ShardConnections::resume(ShardId shard) {
 
 void ShardConnections::misroute_moved() {
   for (auto& [shard, peer] : peers_) {
-    if (!peer.proxied->searching() || peer.proxied->awaits_outcome() || syncing()) continue;
+    if (!peer.proxied->attachment().searching() || peer.proxied->outcomes().is_awaited() || syncing()) continue;
     const auto first = std::ranges::find_if(peer.awaited, &Awaited::is_for_client);
     if (first == peer.awaited.end() || first->group->target != RequestGroup::Target::kSlot) continue;
     // A write that is resent under its CLIENT ONCE id may have run at this shard.
-    if (first->group->doubts != peer.proxied->id_resends().doubts()) continue;
+    if (first->group->doubts != peer.proxied->outcomes().id_resends().doubts()) continue;
     const ShardId owner = routes_.owner_of(first->group->slot);
     if (owner != shard && routes_.version() != first->group->routes_version) {
-      peer.proxied->misroute_waiting({first->group->slot, owner});
+      peer.routed.misroute_waiting({first->group->slot, owner});
     }
   }
 }
@@ -62,20 +63,20 @@ void ShardConnections::misroute_moved() {
 void ShardConnections::allow_parts_for(const RequestGroup* group) {
   for (auto& [shard, peer] : peers_) {
     const bool is_next = group != nullptr && !peer.awaited.empty() && peer.awaited.front().group == group;
-    peer.proxied->set_passes_parts(is_next && group->replies_to_skip == 0 && peer.awaited.front().replies == 1);
+    peer.routed.replies().allow_parts(is_next && group->replies_to_skip == 0 && peer.awaited.front().replies == 1);
   }
 }
 
 void ShardConnections::collect(Listener& listener) {
   awaits_forwarding_ = false;
   for (auto& [shard, peer] : peers_) {
-    for (ProxiedConnection::Output& output : std::exchange(peer.proxied->outputs(), {})) {
-      if (output.kind == ProxiedConnection::Output::Kind::kRetryAs) {
+    for (RoutedReplies::Output& output : peer.routed.replies().take()) {
+      if (output.kind == RoutedReplies::Kind::kRetryAs) {
         RequestGroup& group = *peer.awaited.front().group;
         if (group.count == 1) group.bytes = std::move(output.bytes);
-      } else if (output.kind == ProxiedConnection::Output::Kind::kPart) {
+      } else if (output.kind == RoutedReplies::Kind::kPart) {
         listener.on_reply_part(*peer.awaited.front().group, std::move(output.bytes));
-      } else if (output.kind == ProxiedConnection::Output::Kind::kReply && !peer.awaited.empty()) {
+      } else if (output.kind == RoutedReplies::Kind::kReply && !peer.awaited.empty()) {
         take_reply(shard, peer, std::move(output.bytes), listener);
       } else if (shard == shard_of_channels() || is_wanted_message(output.bytes)) {
         listener.on_push(output.bytes);
@@ -83,8 +84,8 @@ void ShardConnections::collect(Listener& listener) {
     }
     const bool only_syncs = !peer.awaited.empty() && std::ranges::all_of(peer.awaited, &Awaited::is_sync);
     const bool takes_subscriptions = moves_subscriptions_ && shard == routes_.home();
-    if (only_syncs && !takes_subscriptions && peer.proxied->defer_state_if_silent()) forget_syncs(peer);
-    awaits_forwarding_ = awaits_forwarding_ || peer.proxied->awaits_forwarding();
+    if (only_syncs && !takes_subscriptions && peer.routed.assume_state_if_silent()) forget_syncs(peer);
+    awaits_forwarding_ = awaits_forwarding_ || peer.proxied->session().awaits_forwarding();
     // The last request of a half-closed connection may have been misrouted, and can still go to another shard.
     const bool has_finished = peer.proxied->client().half_closed() && peer.awaited.empty();
     if (!failure_ && !has_finished) failure_ = peer.proxied->client().close_reason();
@@ -127,10 +128,10 @@ void ShardConnections::spread_state(ShardId source) {
 
 void ShardConnections::sync(ShardId shard, Peer& peer, const ConnectionState& wanted) {
   // A connection without a leader takes the login directly, so that a shard that is down does not hold up the client.
-  if (!peer.proxied->open()) peer.proxied->assume_login(wanted);
-  std::vector<std::string> requests = peer.proxied->state().requests_to_match(wanted);
+  if (!peer.proxied->attachment().open()) peer.routed.assume_login(wanted);
+  std::vector<std::string> requests = peer.state().requests_to_match(wanted);
   if (shard != subscriber_) {
-    peer.proxied->state().match_event_subscriptions(subscriber_ ? state(*subscriber_) : wanted, requests);
+    peer.state().match_event_subscriptions(subscriber_ ? state(*subscriber_) : wanted, requests);
   }
   send_sync(peer, requests);
 }
@@ -140,7 +141,7 @@ void ShardConnections::continue_moving_subscriptions() {
   const ShardId home = routes_.home();
   if (subscriber_.value_or(home) == home) moves_subscriptions_ = false;
   if (!moves_subscriptions_ || syncing()) return;
-  const ConnectionState& at_home = connection(home).state();
+  const ConnectionState& at_home = connection(home).state().answered();
   if (!syncing()) send_sync(peers_.at(home), at_home.requests_to_subscribe(state(*subscriber_)));
   if (syncing()) return;
   moves_subscriptions_ = false;
@@ -182,14 +183,12 @@ void ShardConnections::follow_routes() {
 }
 
 std::optional<ShardId> ShardConnections::shard_of_watches() const {
-  const auto found =
-      std::ranges::find_if(peers_, [](auto& peer) { return peer.second.proxied->state().is_watching(); });
+  const auto found = std::ranges::find_if(peers_, [](auto& peer) { return peer.second.state().is_watching(); });
   return found == peers_.end() ? std::nullopt : std::optional(found->first);
 }
 
 std::optional<ShardId> ShardConnections::prepared_shard() const {
-  const auto found =
-      std::ranges::find_if(peers_, [](auto& peer) { return peer.second.proxied->state().is_prepared(); });
+  const auto found = std::ranges::find_if(peers_, [](auto& peer) { return peer.second.state().is_prepared(); });
   return found == peers_.end() ? std::nullopt : std::optional(found->first);
 }
 
@@ -199,8 +198,8 @@ void ShardConnections::note_gave_up() {
 
 bool ShardConnections::are_abandoned_by(const ClientSide& client) const {
   return std::ranges::any_of(peers_, [&client](const auto& peer) {
-    const ProxiedConnection& proxied = *peer.second.proxied;
-    return std::ranges::any_of(peer.second.awaited, &Awaited::is_for_client) && proxied.is_abandoned_by(client);
+    const Attachment& attachment = peer.second.proxied->attachment();
+    return std::ranges::any_of(peer.second.awaited, &Awaited::is_for_client) && attachment.is_abandoned_by(client);
   });
 }
 

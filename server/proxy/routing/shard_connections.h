@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "server/proxy/client/proxied_connection.h"
 #include "server/proxy/routing/request_groups.h"
+#include "server/proxy/routing/routed_connection.h"
 #include "server/proxy/routing/shard_directory.h"
 
 namespace redraft::proxy {
@@ -33,14 +33,14 @@ class ShardConnections {
     virtual void on_push(std::string_view message) = 0;
   };
 
-  // `own` is the connection to the shard of the proxy's node. It must have been handed over.
+  // `own` is the connection to the shard of the proxy's node.
   ShardConnections(ProxiedConnection& own, Sockets& sockets, const ShardDirectory& routes);
 
   // Opens the connection if necessary. Nothing may be sent while `syncing` is true.
   ProxiedConnection& connection(ShardId shard);
-  [[nodiscard]] const ConnectionState& state(ShardId shard) const { return peers_.at(shard).proxied->state(); }
+  [[nodiscard]] const ConnectionState& state(ShardId shard) const { return peers_.at(shard).state(); }
   // Returns how many bytes of requests the connection has not passed to its socket yet.
-  [[nodiscard]] std::size_t backlog(ShardId shard) const { return peers_.at(shard).proxied->unsent(); }
+  [[nodiscard]] std::size_t backlog(ShardId shard) const { return peers_.at(shard).routed.backlog(); }
   // Returns true while a shard lacks the client's state, or the home shard one of its messages.
   [[nodiscard]] bool syncing() const { return syncs_pending_ > 0 || awaits_forwarding_; }
   void send(ShardId shard, RequestGroup& group, std::string_view requests, std::size_t count);
@@ -83,7 +83,10 @@ class ShardConnections {
   };
   struct Peer {
     ProxiedConnection* proxied = nullptr;
+    RoutedConnection routed{*proxied};
     std::deque<Awaited> awaited = {};
+
+    [[nodiscard]] const ConnectionState& state() const { return proxied->state().answered(); }
   };
 
   void sync(ShardId shard, Peer& peer, const ConnectionState& wanted);
