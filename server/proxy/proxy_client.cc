@@ -47,7 +47,7 @@ void ProxyClient::on_data(std::string_view bytes) {
   try {
     route_if_sharded();
     if (!side().is_timing() && upstream_.is_standalone()) side().start_timing(upstream_.host.now_us());
-    router_ ? router_->from_client(bytes, now_ms) : own_.proxied().from_client(bytes);
+    forwarder_->from_client(bytes, now_ms);
   } catch (const std::exception& error) {
     return close_now(error);
   }
@@ -125,7 +125,7 @@ void ProxyClient::process() noexcept {
 
 void ProxyClient::follow_leaders(std::uint64_t now_ms) {
   for_each_leader([](LeaderConnection& leader) { leader.follow_leader(); });
-  if (router_) router_->advance(now_ms);
+  forwarder_->advance(now_ms);
 }
 
 // The reply to SHUTDOWN is the end of the leader's process, which may be this one.
@@ -146,8 +146,7 @@ bool ProxyClient::stop_if_due(std::uint64_t now_ms) {
   for_each_leader([&](LeaderConnection& leader) {
     ProxiedConnection& proxied = leader.proxied();
     stops = stops || proxied.has_blocked();
-    // A router's connections continue, because it has already decided which requests run.
-    if (router_ ? proxied.has_blocked() || proxied.client().stopped() : stops) proxied.stop();
+    if (forwarder_->must_stop(proxied, stops)) proxied.stop();
   });
   if (!stops) return false;
   side().stop();
@@ -160,6 +159,7 @@ void ProxyClient::route_if_sharded() {
     return;
   router_ = std::make_unique<RequestRouter>(own_.proxied(), static_cast<ShardConnections::Sockets&>(*this),
                                             upstream_.routes, upstream_.host.now_ms());
+  forwarder_ = router_.get();
 }
 
 // A client must notice that it would continue with other data, so it is closed if it has used the shard.
@@ -174,9 +174,7 @@ void ProxyClient::hang_up() {
   for_each_leader([this](LeaderConnection& leader) {
     if (leader.proxied().attachment().paused() && client_->peer_gave_up()) side().note_gave_up();
   });
-  if (side().half_closed()) return;
-  if (router_) return side().hang_up(upstream_.host.now_ms());
-  own_.proxied().hang_up();
+  if (!side().half_closed()) forwarder_->hang_up(upstream_.host.now_ms());
 }
 
 ProxiedConnection& ProxyClient::connect(ShardId shard) {
@@ -213,7 +211,7 @@ void ProxyClient::write_output() {
 // Returns true if a few messages were all the output, and the socket has taken them, so that no limit has changed.
 // The state of a thousand subscribers does not fit into the CPU cache, and this function reads little of it.
 bool ProxyClient::write_messages() {
-  if ((router_ && !router_->pass_messages()) || side().output().size() > kUncountedMax) return false;
+  if (!forwarder_->pass_messages() || side().output().size() > kUncountedMax) return false;
   write_output();
   return !is_writing();
 }
@@ -225,12 +223,11 @@ bool ProxyClient::count_memory() {
   const std::size_t kept = is_active_ ? upstream_.memory.idle_buffer_max() : 0;
   MemoryUse use{.replies = is_writing() ? write_buffer_size_ : 0};
   for_each_leader([&](LeaderConnection& leader) { leader.memory().trim_and_count(kept, use); });
-  if (router_) router_->trim_and_count(kept, use);
+  forwarder_->trim_and_count(kept, use);
   // A client that does not read must not keep the others from their turns.
   if (use.partial_replies != 0 && unread()) use.replies += std::exchange(use.partial_replies, 0);
   if (memory_.set(use)) return true;
-  const bool awaits_reply = router_ ? router_->awaits_reply() : own_.proxied().awaits_reply();
-  if (use.partial_request != 0 && use.replies == 0 && !awaits_reply) {
+  if (use.partial_request != 0 && use.replies == 0 && !forwarder_->awaits_reply()) {
     std::string error = "-OOM The request does not fit into the memory of the proxy\r\n";
     client_->write(error);
     client_->linger();
@@ -244,7 +241,7 @@ void ProxyClient::apply_limits() {
                                         .requests = {.forwards_long_request = memory_.requests().is_turn(),
                                                      .sends_in_steps = upstream_.memory.is_short()},
                                         .has_reply_turn = memory_.replies().is_turn()};
-  if (router_) router_->set_forwards_long_request(limits.requests.forwards_long_request);
+  forwarder_->set_forwards_long_request(limits.requests.forwards_long_request);
   for_each_leader([&](LeaderConnection& leader) {
     leader.memory().set_limits(limits);
     if (limits.requests.forwards_long_request) leader.exchange();
@@ -280,7 +277,7 @@ bool ProxyClient::takes_requests() const {
   std::size_t bytes_max = upstream_.memory.unanswered_max();
   // A request that cannot be sent is read to its end, so that it gets an error, or a disconnect can cancel it.
   if (memory_.requests().is_turn()) bytes_max = lacks_leader() ? kLeaderlessTurnMax : kTurnBacklogMax;
-  return !(router_ ? router_->full(bytes_max) : own_.memory().full(bytes_max, upstream_.leader.has_value()));
+  return !forwarder_->full(bytes_max, upstream_.leader.has_value());
 }
 
 void ProxyClient::advance(std::uint64_t now_ms) {

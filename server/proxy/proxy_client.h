@@ -6,14 +6,15 @@
 #include <string>
 
 #include "base/prefetch.h"
+#include "server/proxy/direct_forwarder.h"
 #include "server/proxy/leader_connection.h"
 #include "server/proxy/routing/request_router.h"
 #include "server/proxy/upstream.h"
 
 namespace redraft::proxy {
 
-// One client of the proxy port: its socket, and its connections to leaders. With one shard, the client's bytes go
-// directly to the only connection. Once there are several, a RequestRouter stands in between.
+// One client of the proxy port: its socket, and its connections to leaders. A Forwarder stands in between.
+// When the proxy learns that there are several shards, a RequestRouter takes the place of the DirectForwarder.
 class ProxyClient final : private multiplex::ByteStream::Owner,
                           private LeaderConnection::Client,
                           private ShardConnections::Sockets {
@@ -34,7 +35,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void prefetch_fields() const {
     prefetch(&client_, 2 * sizeof(client_));  // and the flags
     prefetch(&own_.proxied().client(), sizeof(ClientSide));
-    prefetch(&router_, sizeof(router_) + sizeof(write_size_));
+    prefetch(&direct_, sizeof(direct_) + sizeof(void*) + sizeof(write_size_));  // and `forwarder_`
   }
   void prefetch_output() const {
     constexpr std::size_t kUsualSize = 256;  // of a socket object, and of a message
@@ -63,10 +64,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool unread() const override;
   [[nodiscard]] bool has_ended() const override { return client_ended_; }
   void note_gave_up() override { side().note_gave_up(); }
-  [[nodiscard]] bool is_between_requests() const override {
-    if (router_) return router_->is_between_requests();
-    return own_.proxied().requests().unanswered().empty() && !own_.proxied().state().answered().is_prepared();
-  }
+  [[nodiscard]] bool is_between_requests() const override { return forwarder_->is_between_requests(); }
   [[nodiscard]] ProxiedConnection& connect(ShardId shard) override;
   void disconnect(ShardId shard) override { others_.extract(shard).mapped()->disconnect(); }
 
@@ -89,8 +87,7 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void check_for_stall(std::uint64_t now_ms);
   [[nodiscard]] bool lacks_leader() const;
   [[nodiscard]] bool takes_requests() const;
-  [[nodiscard]] ClientSide& side() { return router_ ? router_->client() : own_.proxied().client(); }
-  [[nodiscard]] const ClientSide& side() const { return router_ ? router_->client() : own_.proxied().client(); }
+  [[nodiscard]] ClientSide& side() const { return forwarder_->side(); }
 
   const std::uint64_t number_;
   Upstream& upstream_;
@@ -106,6 +103,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   LeaderConnection own_;
   std::map<ShardId, std::unique_ptr<LeaderConnection>> others_;
   std::unique_ptr<RequestRouter> router_;
+  DirectForwarder direct_{own_};
+  Forwarder* forwarder_ = &direct_;
   std::size_t write_size_ = 0;         // the unsent bytes when the present write began
   std::size_t write_buffer_size_ = 0;  // the socket keeps the whole buffer of that write until its last byte is sent
   ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};

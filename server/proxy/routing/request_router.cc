@@ -50,7 +50,8 @@ void answer_with(RequestGroup& group, std::string_view reply) {
 
 RequestRouter::RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
                              std::uint64_t now_ms)
-    : own_(own),
+    : Forwarder(client_),
+      own_(own),
       routes_(routes),
       replies_(client_.output(), own.state().answered().take_reply_mode()),
       connections_(own, sockets, routes),
@@ -71,7 +72,7 @@ void RequestRouter::from_client(std::string_view bytes, std::uint64_t now_ms) {
   grouper_.append(bytes);
 }
 
-bool RequestRouter::full(std::size_t bytes_max) const {
+bool RequestRouter::full(std::size_t bytes_max, bool) const {
   if (incomplete_bytes_sent_ > 0) return connections_.backlog(incomplete_shard_) > bytes_max;
   return grouper_.rest().size() + group_bytes_ > bytes_max && (!groups_.empty() || connections_.syncing());
 }

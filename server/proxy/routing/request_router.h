@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/proxy/forwarder.h"
 #include "server/proxy/routing/every_leader_request.h"
 #include "server/proxy/routing/ordered_replies.h"
 #include "server/proxy/routing/pipeline_batch.h"
@@ -20,28 +21,29 @@ namespace redraft::proxy {
 // Passes the requests of one client to the shards that serve them, so that they take effect in order and the client
 // sees one Redis (docs/internals/decisions/0027-proxy-and-shards.md). Each shard's ProxiedConnection handles that
 // shard's failovers. Like it, this class has no sockets or clock.
-class RequestRouter final : private ShardConnections::Listener {
+class RequestRouter final : public Forwarder, private ShardConnections::Listener {
  public:
   // Takes over the client of `own`, for which RoutedConnection::can_take_over must be true.
   RequestRouter(ProxiedConnection& own, ShardConnections::Sockets& sockets, ShardDirectory& routes,
                 std::uint64_t now_ms);
 
-  [[nodiscard]] ClientSide& client() { return client_; }
-  [[nodiscard]] const ClientSide& client() const { return client_; }
-  void from_client(std::string_view bytes, std::uint64_t now_ms);
-  // Takes the connections' replies, and sends the requests that can go now.
-  void advance(std::uint64_t now_ms);
-  // Takes the place of `advance` if the connections have only got messages. Returns false if those must wait.
-  [[nodiscard]] bool pass_messages();
+  void from_client(std::string_view bytes, std::uint64_t now_ms) override;
+  void hang_up(std::uint64_t now_ms) override { client_.hang_up(now_ms); }
+  void advance(std::uint64_t now_ms) override;
+  [[nodiscard]] bool pass_messages() override;
 
-  [[nodiscard]] bool is_between_requests() const {
+  [[nodiscard]] bool is_between_requests() const override {
     return groups_.empty() && grouper_.rest().empty() && !connections_.prepared_shard();
   }
-  [[nodiscard]] bool full(std::size_t bytes_max) const;
-  [[nodiscard]] bool awaits_reply() const { return !groups_.empty(); }
-  void set_forwards_long_request(bool forwards);
-  // Leaves out the memory of the connections.
-  void trim_and_count(std::size_t kept, MemoryUse& use);
+  [[nodiscard]] bool awaits_reply() const override { return !groups_.empty(); }
+  // A connection continues unless it is blocked, because the router has already decided which requests run.
+  [[nodiscard]] bool must_stop(const ProxiedConnection& connection, bool) const override {
+    return connection.has_blocked() || connection.client().stopped();
+  }
+
+  [[nodiscard]] bool full(std::size_t bytes_max, bool knows_leader) const override;
+  void set_forwards_long_request(bool forwards) override;
+  void trim_and_count(std::size_t kept, MemoryUse& use) override;
 
  private:
   using Progress = RequestGroup::Progress;
