@@ -17,7 +17,7 @@ namespace redraft::proxy {
 // Where one client stands with the leaders of a shard: whether one has accepted it, how it left the last one, and
 // which node to try next. From that, the class decides whether the requests of a client that has closed may still run.
 //
-//     kFirstContact ──accept──► kOpen ──leave──► kLeft ──begin──► kSearching ──accept──► kOpen
+//     kFirstContact --accept--> kOpen --leave--> kLeft --begin--> kSearching --accept--> kOpen
 //
 // A handshake that fails also leads to kLeft.
 class Attachment {

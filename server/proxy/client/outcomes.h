@@ -15,8 +15,8 @@ namespace redraft::proxy {
 // only if neither it nor a later one can have changed anything. With a session, the next leader tells what has run
 // (docs/internals/decisions/0031-proxy-sessions.md). Without one, only the old leader's replies can.
 //
-//     kNone ──settle──► kSettling ──abandon──► kDecided ──take_decided──► kNone
-//     kNone ──abandon──► kAwaited ──learn────► kDecided
+//     kNone --settle--> kSettling --abandon--> kDecided --take_decided--> kNone
+//     kNone --abandon--> kAwaited --learn--> kDecided
 class Outcomes {
  public:
   using Requests = std::deque<SentRequest>;

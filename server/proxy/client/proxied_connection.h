@@ -31,8 +31,8 @@ namespace redraft::proxy {
 //
 // Each part keeps its own invariants. This class passes the events through them, and keeps the invariants between them.
 //
-//     client ──► RequestQueue ──► WriteSession ──► RequestWriter ──► leader (Attachment)
-//     client ◄── ClientSide ◄── RestorableState ◄── ReplyReader ◄── leader, or Outcomes after its failure
+//     client --> RequestQueue --> WriteSession --> RequestWriter --> leader (Attachment)
+//     client <-- ClientSide <-- RestorableState <-- ReplyReader <-- leader, or Outcomes after its failure
 class ProxiedConnection {
  public:
   // Without a leader, this many bytes of short requests are read ahead, and refused in one call of `refuse_waiting`.

@@ -155,7 +155,8 @@ std::string_view LeaderWatch::why_not_followed(const View& view) const {
   }
   // Below level 5 the node refuses the proxy itself. An idle group may support a higher level than it has applied,
   // which its offer to relay proves.
-  if (view.identities.front().level == commands::kFifthLevel && !view.relays) {
+  const std::uint64_t level = view.identities.front().level;
+  if (has(Feature::kSessionReplyBudget, level) && !has(Feature::kMeasuredReads, level) && !view.relays) {
     return "it is below feature level 6, which a standalone proxy needs";
   }
   return {};
