@@ -2,9 +2,9 @@
 add_library(proxy_core
   leader_connection.cc proxy.cc proxy_client.cc upstream.cc
   client/attachment.cc client/connection_state.cc client/connection_state_shards.cc client/handshake.cc
-  client/id_resends.cc client/outcomes.cc client/proxied_connection.cc client/reply_matcher.cc client/reply_reader.cc
-  client/request_kinds.cc client/request_queue.cc client/request_writer.cc client/restorable_state.cc
-  client/write_session.cc
+  client/id_resends.cc client/outcomes.cc client/proxied_connection.cc client/replier.cc client/reply_matcher.cc
+  client/reply_reader.cc client/request_kinds.cc client/request_queue.cc client/request_writer.cc
+  client/restorable_state.cc client/write_session.cc
   link/dial.cc link/link.cc link/link_proof.cc link/links.cc link/opening.cc
   memory/client_memory.cc memory/connection_memory.cc memory/message_turns.cc
   relay/detour.cc relay/port_check.cc relay/relay.cc relay/route_race.cc

@@ -135,7 +135,7 @@ void LeaderConnection::exchange() {
   if (proxied_.writer().is_throttled()) proxied_.send_requests();
   if (leader_ != nullptr) leader_->want_marks(proxied_.requests().may_await_read());
   if (leader_ != nullptr) leader_->write(proxied_.to_leader());
-  upstream_.statistics.count(ErrorCause::kInDoubt, proxied_.take_doubts());
+  upstream_.statistics.count(ErrorCause::kInDoubt, proxied_.replier().take_doubts());
 }
 
 void LeaderConnection::update_stream() {

@@ -16,7 +16,6 @@ bool Attachment::accept(const ClientSide& client) {
   // A node holds a handshake during an election. If it wins, only its term shows that the leader has changed.
   if (client.gave_up() && phase_ == Phase::kFirstContact && handshake_.term() > expected_term_) return false;
   phase_ = Phase::kOpen;
-  outage_ = {};
   return true;
 }
 

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -22,12 +21,6 @@ namespace redraft::proxy {
 // A handshake that fails also leads to kLeft.
 class Attachment {
  public:
-  // What the proxy has done about waiting requests since a leader last accepted the client.
-  struct Outage {
-    bool has_refused = false;
-    std::size_t read_to_refuse = 0;  // how much of the next, incomplete request is wanted, so that it can be refused
-  };
-
   explicit Attachment(ClientOrigin origin) : handshake_(std::move(origin)) {}
 
   // ---- Arriving
@@ -64,7 +57,6 @@ class Attachment {
   void leave(bool is_restored);
 
   [[nodiscard]] auto& handshake(this auto& self) { return self.handshake_; }
-  [[nodiscard]] auto& outage(this auto& self) { return self.outage_; }
   [[nodiscard]] bool open() const { return phase_ == Phase::kOpen; }
   [[nodiscard]] bool searching() const { return phase_ == Phase::kLeft || phase_ == Phase::kSearching; }
   // Returns true if the proxy must reconnect: to `leader()`, or to its own node if that address is empty.
@@ -111,7 +103,6 @@ class Attachment {
   Departure departure_ = Departure::kUnplanned;
   Handshake handshake_;
   Notices notices_;
-  Outage outage_;
   std::string leader_;
   std::uint64_t expected_term_ = 0;
   std::uint64_t heard_ms_ = 0;

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/planted.h"
-#include "resp/writer.h"
 #include "server/proxy/client/reply_kinds.h"
 #include "server/proxy/client/request_kinds.h"
 
@@ -20,8 +19,6 @@ using protocol::without_mark;
 
 constexpr std::uint64_t kSurelyBlocked_ms = 1000;  // the leader does not report that WAIT has blocked
 constexpr std::uint64_t kUsualHandshakeMax_ms = 10;
-constexpr std::string_view kOvertaken =
-    "-INDOUBT outcome unknown: the leader changed, and a later command of the pipeline may have run\r\n";
 constexpr std::string_view kTooLate =
     "The command did not run: the client had disconnected before the leader could be reached";
 
@@ -142,7 +139,7 @@ bool ProxiedConnection::send_next() {
 
 bool ProxiedConnection::send(std::span<const std::string_view> arguments, std::string_view raw) {
   const commands::Command& command = command_of(arguments);
-  const WriteSession::Kind kind = session_.kind_of(command, arguments, state_.sent(), routed_ != nullptr);
+  const WriteSession::Kind kind = session_.kind_of(command, arguments, state_.sent(), is_routed());
   if (!session_.admit(command, kind, requests_.in_flight().size(), writer_.ahead() > 0)) {
     writer_.hold_back();
     return false;
@@ -156,7 +153,7 @@ bool ProxiedConnection::send(std::span<const std::string_view> arguments, std::s
   } else if (!requests_.any_in_flight() && !requests_.oldest().retry_as.empty()) {
     substitute = requests_.oldest().retry_as;
   } else if (command.where == commands::Where::kLocal || command.id == CommandId::kClientOnce) {
-    if (routed_ == nullptr) substitute = replace_forgery(command, arguments);
+    if (!is_routed()) substitute = replace_forgery(command, arguments);
     if (substitute.empty()) substitute = ConnectionState::substitute(command, arguments);
   }
   if (!substitute.empty() && writer_.ahead() > 0) {  // the leader already has a part of the original
@@ -174,7 +171,7 @@ bool ProxiedConnection::send(std::span<const std::string_view> arguments, std::s
 void ProxiedConnection::send_unfinished() {
   const std::string_view begun = writer_.beginning(requests_.unsent());
   if (!writer_.is_raw()) {
-    if (writer_.needs_turn(begun) && routed_ == nullptr && authenticated()) return;
+    if (writer_.needs_turn(begun) && !is_routed() && authenticated()) return;
     const bool may_be_exec = state_.sent().watch_broken() && begun.size() <= ReplyReader::kWholeMax;
     if (may_be_exec || may_need_substitute(begun, writer_.parser().needed())) return;
   }
@@ -199,7 +196,7 @@ bool ProxiedConnection::from_leader(std::string_view bytes) {
     if (piece.kind == Kind::kReply) {
       take(piece.bytes);
     } else if (piece.kind == Kind::kPart) {
-      pass_part(piece.bytes);
+      replier_.pass_part(piece.bytes);
     } else if (reader_.partial().size() > collected_max() && can_pass_reply()) {
       begin_passing();
     }
@@ -227,17 +224,17 @@ bool ProxiedConnection::begin_reply(char type) {
 }
 
 std::size_t ProxiedConnection::collected_max() const {
-  const bool wants_whole = session_.active() || routed_ != nullptr || position_.expects_message();
+  const bool wants_whole = session_.active() || is_routed() || position_.expects_message();
   return std::max(ReplyReader::kWholeMax, wants_whole ? reader_.whole_reply_max() : 0);
 }
 
 // A reply cannot be passed on if it is for the proxy, or if earlier replies are missing.
 bool ProxiedConnection::can_pass_reply() const {
   if (reader_.partial().empty() || is_note(reader_.partial())) return false;
-  if (is_push(reader_.partial())) return routed_ == nullptr;
+  if (is_push(reader_.partial())) return !is_routed();
   if (outcomes_.is_settling() || !requests_.any_in_flight()) return false;
-  return routed_ == nullptr ||
-         (routed_->allows_parts() && routed_->empty() && !requests_.in_flight().front().has_parts);
+  const RoutedReplies* const routed = replier_.routed();
+  return routed == nullptr || (routed->allows_parts() && routed->empty() && !requests_.in_flight().front().has_parts);
 }
 
 void ProxiedConnection::begin_passing() {
@@ -245,16 +242,9 @@ void ProxiedConnection::begin_passing() {
   if (is_push(beginning)) {
     position_.on_push();
     reader_.append(beginning, client_.output());
-  } else if (!answer_front(beginning)) {
+  } else if (!answer(beginning)) {
     reader_.drop_rest();
   }
-}
-
-void ProxiedConnection::pass_part(std::string_view part) {
-  if (routed_ == nullptr) return append_to(client_.output(), part);
-  const bool is_last = reader_.is_between_replies();
-  routed_->add(RoutedReplies::Kind::kPart, std::string(part.substr(0, part.size() - (is_last ? 1 : 0))));
-  if (is_last) routed_->add(RoutedReplies::Kind::kReply, std::string(1, part.back()));
 }
 
 void ProxiedConnection::take(std::string_view reply) {
@@ -276,7 +266,7 @@ void ProxiedConnection::take(std::string_view reply) {
   } else if (outcomes_.is_settling() || (!state_.is_inside_reply() && refuses(requests_.in_flight().front(), reply))) {
     on_refusal(reply);
   } else {
-    answer_front(reply);
+    answer(reply);
   }
 }
 
@@ -299,49 +289,16 @@ void ProxiedConnection::on_note(const protocol::Note& note) {
   if (note.as<protocol::note::Missed>()) client_.close(CloseReason::kMissedMessage);
 }
 
-// Takes the next part of the reply to the oldest request. Returns whether the client gets that part.
-bool ProxiedConnection::answer_front(std::string_view reply) {
-  ensure(requests_.any_in_flight(), "a reply that is no push message has a request");
-  const SentRequest& request = requests_.in_flight().front();
-  const commands::Command& command = *request.command;
-  const bool misrouted = is_misrouted(reply);
-  if (!misrouted) reply = without_mark(reply);
-  std::string cancelled;
-  if (request.discards && reply.front() != '-') {
-    reply = cancelled = answered().reply_to_cancelled_exec();
-  } else if (request.discards) {
-    client_.close(CloseReason::kStateLost);  // the user may not run DISCARD, so the transaction stays open
-  }
-  if (misrouted || command.id == CommandId::kClientProxied) session_.set_misrouted(misrouted);
-  if (misrouted && routed_ != nullptr && !requests_.oldest().retry_as.empty()) {
-    routed_->add(RoutedReplies::Kind::kRetryAs, requests_.oldest().retry_as);
-  }
-  const ReplyMatcher::Verdict verdict =
-      state_.take_reply(command, requests_.unanswered().substr(0, request.size), without_mark(reply));
-  if (is_in_doubt(reply)) ++doubts_;
-  if (!state_.is_inside_reply()) session_.answered(command, reply);
-  // If CLIENT REPLY suppresses this reply, only a disconnect can tell the client that a write may be lost.
-  if (!verdict.shown && (request.discards || is_in_doubt(reply))) client_.close(CloseReason::kHiddenError);
-  if (verdict.shown) reader_.append(reply, client_.output());
-  if (state_.is_inside_reply()) return verdict.shown;
-  end_output(reader_.is_passing() ? RoutedReplies::Kind::kPart : RoutedReplies::Kind::kReply);
-  client_.answered(request.size, commands::may_block(command) && !request.queued);
-  if (command.id == CommandId::kQuit && !verdict.failed) client_.close(CloseReason::kClientLeft);
-  if (asks_for_stream(command)) writer_.cancel_replication();
-  requests_.pop(now_ms_);
-  outcomes_.forget_doubt();
-  return verdict.shown;
+// Returns whether the client gets this part of the reply to the oldest request.
+bool ProxiedConnection::answer(std::string_view reply) {
+  const bool shown = replier_.answer_front(reply);
+  if (!requests_.any_in_flight()) writer_.cancel_replication();  // the node has refused SYNC, if that was the request
+  return shown;
 }
 
 void ProxiedConnection::push(std::string_view message) {
   position_.on_push();
-  session_.pushed(message);
-  reader_.append(message, client_.output());
-  if (!message.empty()) end_output(RoutedReplies::Kind::kPush);
-}
-
-void ProxiedConnection::end_output(RoutedReplies::Kind kind) {
-  if (routed_ != nullptr) routed_->add(kind, std::exchange(client_.output(), {}));
+  replier_.push(message);
 }
 
 // Continues with the oldest unanswered request, in the state that the answered ones have left.
@@ -376,24 +333,25 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
     case kAccepted:
       if (!attachment_.accept(client_)) return leave_leader();
       state_.note_accepted();
+      replier_.end_outage();
       if (!outcomes_.is_awaited()) return restore();
       return state_.send_step({.request = session_.outcome_request(), .kind = Step::Kind::kMayFail}, to_leader());
     case kTryAnother:
       note_refusal(reply);
       return leave_leader();
     case kRejected:
-      answer_decided();
+      replier_.answer_decided();
       push(reply);
       return client_.close(CloseReason::kRejected);
     case kDismissed:
     case kStateLost:
-      answer_decided();
+      replier_.answer_decided();
       client_.close(outcome == kDismissed ? CloseReason::kClosedByNode : CloseReason::kStateLost);
   }
 }
 
 void ProxiedConnection::restore() {
-  const bool is_for_router = routed_ != nullptr && authenticated();
+  const bool is_for_router = is_routed() && authenticated();
   ConnectionState::Move move{.reports_lost_watches = is_for_router};
   resume_messages(move);
   if (is_for_router) move.after_login = outcomes_.id_resends().announcement(answered(), requests_.unanswered());
@@ -451,8 +409,8 @@ void ProxiedConnection::on_step_reply(std::string_view reply) {
 
 void ProxiedConnection::on_outcome(std::string_view reply) {
   const bool any_has_run = outcomes_.learn(reply);
-  if (any_has_run && routed_ != nullptr) session_.set_awaits_forwarding(true);  // the note may have been lost
-  answer_decided();
+  if (any_has_run && is_routed()) session_.set_awaits_forwarding(true);  // the note may have been lost
+  replier_.answer_decided();
   if (!answered().can_rebuild()) client_.close(CloseReason::kStateLost);
   if (!client_.closing()) restore();
 }
@@ -481,8 +439,8 @@ void ProxiedConnection::on_deferral() {
 
 // Returns true if the request is a matter for the next leader, which knows from the session or id whether it has run.
 bool ProxiedConnection::refuses(const SentRequest& request, std::string_view reply) const {
-  if (!protocol::has_mark(reply)) return false;        // a script can return any error, even after writing
-  if (is_misrouted(reply)) return routed_ == nullptr;  // the next stream will be handed over to a router
+  if (!protocol::has_mark(reply)) return false;  // a script can return any error, even after writing
+  if (is_misrouted(reply)) return !is_routed();  // the next stream will be handed over to a router
   return is_redirect(reply) ||
          (is_in_doubt(reply) && outcomes_.may_resolve_doubt(request, attachment_.term(), now_ms_));
 }
@@ -512,7 +470,7 @@ void ProxiedConnection::settle(std::string_view reply) {
 
 void ProxiedConnection::note_refusal(std::string_view refusal) {
   attachment_.note_refusal(refusal);
-  if (is_misrouted(refusal) && routed_ == nullptr) attachment_.await_router(now_ms_);
+  if (is_misrouted(refusal) && !is_routed()) attachment_.await_router(now_ms_);
 }
 
 // Returns true if the leader may have sent a subscriber old messages that have not arrived.
@@ -562,14 +520,14 @@ void ProxiedConnection::note_cut_off() {
 void ProxiedConnection::shard_replaced() {
   if (attachment_.handshake().term() == 0 || planted::is(planted::Bug::kResentAfterRestore)) return;
   if (!client_.closing()) lost();
-  if (!client_.closing()) answer_decided();
+  if (!client_.closing()) replier_.answer_decided();
   client_.close(CloseReason::kShardReplaced);
 }
 
 void ProxiedConnection::leave_leader() {
   if (requests_.any_in_flight()) {
     outcomes_.abandon(requests_.withdraw());
-    if (!outcomes_.is_awaited()) answer_decided();
+    if (!outcomes_.is_awaited()) replier_.answer_decided();
   }
   session_.leave();
   if (attachment_.open()) gap_.begin(now_ms_);
@@ -584,107 +542,16 @@ void ProxiedConnection::leave_leader() {
   if (attachment_.is_too_late_for(client_)) refuse_waiting(kTooLate);
 }
 
-// ---- Answering without a leader
-
-// Answers the previous leader's requests that must not be sent again.
-void ProxiedConnection::answer_decided() {
-  requests_.reinstate(outcomes_.take_decided());
-  while (requests_.any_in_flight() && !state_.is_inside_reply()) {
-    SentRequest& request = requests_.in_flight().front();
-    if (request.reply.empty()) {
-      answer_unsent(request.in_doubt ? Outcomes::kInDoubt : kOvertaken);
-    } else {
-      answer_whole(std::exchange(request.reply, {}));
-    }
-  }
-  // A command that seemed queued has run, and part of its reply is missing.
-  if (state_.is_inside_reply()) client_.close(CloseReason::kReplyCut);
-  rewind();
-}
-
-void ProxiedConnection::answer_whole(std::string_view reply) {
-  resp::ReplyScanner parts;
-  if (ReplyMatcher::splits(answered(), *requests_.in_flight().front().command)) parts.split_next_array();
-  do {
-    const std::string_view part = reply.substr(0, parts.scan(reply));
-    reply.remove_prefix(part.size());
-    answer_front(part);
-  } while (state_.is_inside_reply() && !reply.empty());
-}
-
-// Answers the oldest request without a leader. A CLIENT ONCE command gets INDOUBT: an earlier attempt may have run.
-void ProxiedConnection::answer_unsent(std::string_view refusal) {
-  SentRequest& request = requests_.in_flight().front();
-  const commands::Command& command = *request.command;
-  request.discards = false;  // the error is not the reply to a DISCARD
-  std::string_view reply = request.has_id && !is_misrouted(refusal) ? Outcomes::kInDoubt : refusal;
-  if (answered().queues(command)) {
-    if (&command != &kUnknownCommand) reply = "+QUEUED\r\n";
-  } else if (command.id == CommandId::kWatch && is_misrouted(refusal)) {
-    answer_front(refusal);
-    return;
-  } else if (prepares(command) && is_valid_in(answered(), command)) {
-    reply = "+OK\r\n";
-  }
-  const bool shown = answer_front(reply);
-  if (command.id == CommandId::kWatch) state_.answered().break_watch();
-  if (reply.front() == '-' && !shown) client_.close(CloseReason::kHiddenError);
-  if (reply.front() == '-' && is_relied_on(command)) {
-    client_.close(command.id == CommandId::kQuit ? CloseReason::kClientLeft : CloseReason::kStateLost);
-  }
-}
-
-// Puts the oldest waiting request in flight without sending it, so that it can be answered. Returns false if there is
-// none, and otherwise `parser` describes it.
-bool ProxiedConnection::queue_next_waiting(resp::RequestParser& parser) {
-  ensure(!attachment_.open() && !awaits_reply(), "the proxy answers only requests that no leader has");
-  if (client_.closing() || !begins_with_request(parser, requests_.unanswered())) return false;
-  SentRequest request = state_.describe(command_of(parser.arguments()), parser.arguments(), false, now_ms_);
-  request.size = parser.consumed();
-  requests_.push(std::move(request), now_ms_);
-  return true;
-}
-
 void ProxiedConnection::give_up_outcome() {
   if (attachment_.open()) return;
   session_.set_awaits_forwarding(false);
-  answer_decided();
-}
-
-bool ProxiedConnection::refuse_next(std::string_view error) {
-  auto parser = resp::RequestParser::without_limits();
-  if (!queue_next_waiting(parser)) return false;
-  answer_unsent(error);
-  return true;
+  replier_.answer_decided();
 }
 
 std::size_t ProxiedConnection::refuse_waiting(std::string_view why) {
   if (attachment_.open()) return 0;
   give_up_outcome();
-  const std::string refusal = "-CLUSTERDOWN " + std::string(why) + "\r\n";
-  auto parser = resp::RequestParser::without_limits();
-  const std::size_t waiting = requests_.unanswered().size();
-  std::size_t refused = 0;
-  Attachment::Outage& outage = attachment_.outage();
-  outage.read_to_refuse = 0;
-  while (client_.half_closed() || waiting - requests_.unanswered().size() < kLeaderlessMax) {
-    if (!queue_next_waiting(parser)) {
-      // A request of many arguments does not announce its size, so it may double until the next call.
-      const std::size_t received = requests_.unanswered().size();
-      outage.read_to_refuse = received + std::max(received, parser.needed());
-      break;
-    }
-    // redis-cli --pipe ends its pipeline with an ECHO, and waits until it gets the echoed text.
-    const bool is_echo = requests_.in_flight().front().command->id == CommandId::kEcho;
-    const bool echoes = std::exchange(outage.has_refused, true) && is_echo && !answered().subscribed();
-    std::string echo;
-    if (echoes) resp::Writer(echo, resp::Writer::Protocol::kResp2).bulk(parser.arguments()[1]);
-    answer_unsent(echoes ? echo : refusal);
-    if (!echoes) ++refused;
-  }
-  requests_.compact();
-  if (client_.half_closed()) client_.close(waiting == 0 ? CloseReason::kClientLeft : CloseReason::kAbandoned);
-  return refused;
+  return replier_.refuse_waiting(why);
 }
 
 }  // namespace redraft::proxy

@@ -12,11 +12,11 @@
 #include "server/proxy/client/client_side.h"
 #include "server/proxy/client/message_gap.h"
 #include "server/proxy/client/outcomes.h"
+#include "server/proxy/client/replier.h"
 #include "server/proxy/client/reply_reader.h"
 #include "server/proxy/client/request_queue.h"
 #include "server/proxy/client/request_writer.h"
 #include "server/proxy/client/restorable_state.h"
-#include "server/proxy/client/routed_replies.h"
 #include "server/proxy/client/subscriber_position.h"
 #include "server/proxy/client/write_session.h"
 
@@ -32,13 +32,9 @@ namespace redraft::proxy {
 // Each part keeps its own invariants. This class passes the events through them, and keeps the invariants between them.
 //
 //     client --> RequestQueue --> WriteSession --> RequestWriter --> leader (Attachment)
-//     client <-- ClientSide <-- RestorableState <-- ReplyReader <-- leader, or Outcomes after its failure
+//     client <-- Replier <-- RestorableState <-- ReplyReader <-- leader, or Outcomes after its failure
 class ProxiedConnection {
  public:
-  // Without a leader, this many bytes of short requests are read ahead, and refused in one call of `refuse_waiting`.
-  // Some clients, such as redis-cli --pipe, need quadratic time for a large backlog of replies. Longer requests are
-  // read further, so that the proxy notices if their client gives up.
-  static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
   static constexpr std::uint64_t kUsualReplyMax_ms = 100;
 
   explicit ProxiedConnection(ClientOrigin origin) : attachment_(std::move(origin)) {}
@@ -51,8 +47,6 @@ class ProxiedConnection {
   void set_retries_writes(bool retries) {
     if (!client_.half_closed()) session_.set_wanted(retries);
   }
-  // Makes a router the client. From now on the replies go to `replies`, which must stay valid.
-  void route_to(RoutedReplies& replies) { routed_ = &replies; }
 
   // ---- Events of the client
   void from_client(std::string_view bytes);
@@ -90,15 +84,11 @@ class ProxiedConnection {
   void resume_replay();
   [[nodiscard]] std::string& to_leader() { return writer_.output(); }
 
-  // ---- Answering without a leader. The first two do nothing if one has been found.
+  // ---- Answering without a leader. These do nothing if one has been found.
   // Answers the writes whose outcome is awaited with INDOUBT.
   void give_up_outcome();
   // Answers all waiting requests with CLUSTERDOWN, except an ECHO after a refused one. Returns the number of refusals.
   std::size_t refuse_waiting(std::string_view why);
-  // Answers the oldest waiting request with this error. Returns false if there is none.
-  [[nodiscard]] bool refuse_next(std::string_view error);
-  // Returns the number of -INDOUBT replies since the last call.
-  [[nodiscard]] std::uint64_t take_doubts() { return std::exchange(doubts_, 0); }
 
   // ---- The parts
   [[nodiscard]] auto& client(this auto& self) { return self.client_; }
@@ -109,9 +99,8 @@ class ProxiedConnection {
   [[nodiscard]] auto& session(this auto& self) { return self.session_; }
   [[nodiscard]] auto& outcomes(this auto& self) { return self.outcomes_; }
   [[nodiscard]] auto& state(this auto& self) { return self.state_; }
+  [[nodiscard]] auto& replier(this auto& self) { return self.replier_; }
   [[nodiscard]] auto& position(this auto& self) { return self.position_; }
-  // Returns null unless a router is the client.
-  [[nodiscard]] const RoutedReplies* routed() const { return routed_; }
   [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
 
   // ---- Questions that concern several parts
@@ -140,6 +129,7 @@ class ProxiedConnection {
   using Step = ConnectionState::Step;
 
   [[nodiscard]] const ConnectionState& answered() const { return state_.answered(); }
+  [[nodiscard]] bool is_routed() const { return replier_.routed() != nullptr; }
   [[nodiscard]] bool must_stay_writable() const;
   [[nodiscard]] bool send_next();
   [[nodiscard]] bool send(std::span<const std::string_view> arguments, std::string_view raw);
@@ -148,13 +138,11 @@ class ProxiedConnection {
 
   [[nodiscard]] bool begin_reply(char type);
   void begin_passing();
-  void pass_part(std::string_view part);
   void take(std::string_view reply);
   [[nodiscard]] bool is_push(std::string_view reply) const;
   void on_note(const protocol::Note& note);
-  bool answer_front(std::string_view reply);
+  bool answer(std::string_view reply);
   void push(std::string_view message);
-  void end_output(RoutedReplies::Kind kind);
   void rewind();
   void check_invariants() const;
 
@@ -174,14 +162,8 @@ class ProxiedConnection {
   [[nodiscard]] std::optional<CloseReason> cost_of_leaving() const;
   void leave_leader();
 
-  void answer_decided();
-  void answer_whole(std::string_view reply);
-  void answer_unsent(std::string_view refusal);
-  [[nodiscard]] bool queue_next_waiting(resp::RequestParser& parser);
-
   std::uint64_t now_ms_ = 0;
   ClientSide client_;
-  RoutedReplies* routed_ = nullptr;
   Attachment attachment_;
   RequestQueue requests_;
   RequestWriter writer_;
@@ -189,9 +171,9 @@ class ProxiedConnection {
   WriteSession session_;
   Outcomes outcomes_{session_};
   RestorableState state_;
+  Replier replier_{now_ms_, client_, requests_, reader_, session_, outcomes_, state_};
   SubscriberPosition position_;
   MessageGap gap_;
-  std::uint64_t doubts_ = 0;
 };
 
 }  // namespace redraft::proxy

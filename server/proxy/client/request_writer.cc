@@ -12,9 +12,12 @@ resp::RequestParser::Outcome RequestWriter::parse(std::string_view unsent) {
   constexpr std::size_t kStep = std::size_t{512} << 10;
   ensure(mode_ == Mode::kParsing || mode_ == Mode::kHeldBack, "nothing is parsed after SYNC or a malformed request");
   mode_ = Mode::kParsing;
-  const std::size_t room = kStep - std::min(kStep, output_.size());
-  const std::size_t size_max = limits_.sends_in_steps ? std::max(parsed_, ahead_ + room) : SIZE_MAX;
-  parsed_ = std::min(unsent.size(), size_max);
+  if (limits_.sends_in_steps) {
+    const std::size_t room = kStep - std::min(kStep, output_.size());
+    parsed_ = std::min(unsent.size(), std::max(parsed_, ahead_ + room));
+  } else {
+    parsed_ = unsent.size();
+  }
   throttled_ = parsed_ < unsent.size();
   return parser_.parse(unsent.substr(0, parsed_));
 }

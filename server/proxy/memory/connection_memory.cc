@@ -34,17 +34,16 @@ void ConnectionMemory::set_limits(const Limits& limits) {
 
 bool ConnectionMemory::full(std::size_t bytes_max, bool knows_leader) const {
   const Attachment& attachment = connection_.attachment();
+  const Replier::Outage& outage = connection_.replier().outage();
   const RequestWriter& writer = connection_.writer();
   const std::string_view unanswered = connection_.requests().unanswered();
   // After the first error, a client that disconnects resets the connection, which needs no reading to be seen.
-  const std::size_t ahead_max =
-      attachment.outage().has_refused ? ProxiedConnection::kLeaderlessMax : protocol::kLeaderlessReadAheadMax;
+  const std::size_t ahead_max = outage.has_refused ? Replier::kLeaderlessMax : protocol::kLeaderlessReadAheadMax;
   if (!attachment.open() && (attachment.searching() || !knows_leader) && unanswered.size() > ahead_max) {
     if (begins_with_many_short_requests(unanswered)) return true;
   }
   if (writer.output().size() > bytes_max) return true;
-  if (unanswered.size() <= std::max(bytes_max, std::min(attachment.outage().read_to_refuse, kLongMessage)))
-    return false;
+  if (unanswered.size() <= std::max(bytes_max, std::min(outage.read_to_refuse, kLongMessage))) return false;
   return !connection_.may_send() || connection_.requests().any_in_flight() || writer.is_held_back() ||
          writer.is_throttled();
 }
@@ -60,10 +59,10 @@ std::size_t ConnectionMemory::expected_reply() const {
 // refused.
 std::size_t ConnectionMemory::size_of_long_request() const {
   const RequestQueue& requests = connection_.requests();
-  if (requests.buffer_size() == 0 || connection_.routed() != nullptr || requests.any_in_flight()) return 0;
-  if (connection_.writer().is_held_back()) return 0;
+  if (requests.buffer_size() == 0 || requests.any_in_flight() || connection_.writer().is_held_back()) return 0;
+  if (connection_.replier().routed() != nullptr) return 0;  // the router counts it
   if (!connection_.may_send()) {
-    const std::size_t wanted = connection_.attachment().outage().read_to_refuse;
+    const std::size_t wanted = connection_.replier().outage().read_to_refuse;
     return wanted > std::max(requests.unsent().size(), kLongMessage) ? wanted : 0;
   }
   const std::size_t size = std::max(requests.unsent().size(), connection_.writer().expected_size());
@@ -89,7 +88,8 @@ void ConnectionMemory::trim_and_count(std::size_t kept, MemoryUse& use) {
   use.partial_replies += partial_reply;
   use.expected_replies += expected_reply();
   use.replies += connection_.client().output().size();
-  if (connection_.routed() != nullptr && !connection_.routed()->allows_parts()) use.to_copy += partial_reply;
+  const RoutedReplies* const routed = connection_.replier().routed();
+  if (routed != nullptr && !routed->allows_parts()) use.to_copy += partial_reply;
 
   const std::size_t state_size = state.sent().memory() + state.answered().memory();
   use.state += state_size;

@@ -62,12 +62,13 @@ void RoutedConnection::assume_state_since(std::uint64_t subscribed_ms) {
 
 // As a leader does, it names the owner only for the first request that uses data.
 void RoutedConnection::misroute_waiting(const protocol::Misrouted& hint) {
+  ensure(!proxied_.attachment().open(), "only requests that no leader has are sent to another shard");
   const auto as_refusal = [](std::string_view error) {
     return std::string(protocol::kNodeSpeaks).append("-").append(error).append("\r\n");
   };
   WriteSession& session = proxied_.session();
   std::string refusal = as_refusal(hint.error());
-  while (proxied_.refuse_next(refusal)) {
+  while (proxied_.replier().refuse_next(refusal)) {
     if (session.is_misrouted()) refusal = as_refusal(text_of(protocol::Refusal::kMisrouted));
   }
   proxied_.requests().compact();

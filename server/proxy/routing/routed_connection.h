@@ -14,7 +14,7 @@ namespace redraft::proxy {
 class RoutedConnection {
  public:
   // The connection must get no more replies once this object is destroyed.
-  explicit RoutedConnection(ProxiedConnection& proxied) : proxied_(proxied) { proxied_.route_to(replies_); }
+  explicit RoutedConnection(ProxiedConnection& proxied) : proxied_(proxied) { proxied_.replier().route_to(replies_); }
   RoutedConnection(const RoutedConnection&) = delete;
   RoutedConnection& operator=(const RoutedConnection&) = delete;
 
