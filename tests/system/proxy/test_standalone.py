@@ -230,14 +230,15 @@ class Options(unittest.TestCase):
         self.assertEqual(both.stop(), 0)
 
     def test_it_says_why_it_is_refused(self):
-        old = unpack_server("80f68a09", self.directory)
+        old, previous = (unpack_server(release, self.directory) for release in ("80f68a09", "d6df3cc9"))
         with contextlib.ExitStack() as stack:
             cases = [(stack.enter_context(StandaloneProxy(stack.enter_context(cluster).nodes, *own, waits=False)), why)
                      for cluster, own, why in (
                          (Cluster(1, SECRETS), ("--proxy-secret", "wrong"), "needs the same proxy-secret"),
                          (Cluster(1, SECRETS[:2]), (), "needs the same proxy-secret"),
-                         (Cluster(1, ["--feature-level-max", "4"]), (), "below feature level 5"),
-                         (Cluster(1, server=old), (), "below feature level 5"))]
+                         (Cluster(1, ["--feature-level-max", "4"], server=previous), (), "below feature level 6"),
+                         (Cluster(1, ["--feature-level-max", "5"], server=previous), (), "below feature level 6"),
+                         (Cluster(1, server=old), (), "release before 0.6.0"))]
             clients = [stack.enter_context(proxy.connect()) for proxy, _ in cases]
             for client in clients:
                 client.send("SET", "k", "v")
