@@ -4,7 +4,6 @@
 #include <tuple>
 
 #include "base/planted.h"
-#include "server/commands/feature_level.h"
 
 namespace redraft::proxy {
 namespace {
@@ -152,12 +151,6 @@ std::string_view LeaderWatch::why_not_followed(const View& view) const {
   if (standing == GroupHistory::Standing::kUnrelated && upstream_.has_served) {
     return "it belongs to another cluster than the one that this proxy has served. Bring back or restore that "
            "cluster's data, or restart the proxy to use the new one";
-  }
-  // Below level 5 the node refuses the proxy itself. An idle group may support a higher level than it has applied,
-  // which its offer to relay proves.
-  const std::uint64_t level = view.identities.front().level;
-  if (has(Feature::kSessionReplyBudget, level) && !has(Feature::kMeasuredReads, level) && !view.relays) {
-    return "it is below feature level 6, which a standalone proxy needs";
   }
   return {};
 }

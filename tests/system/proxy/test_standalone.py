@@ -237,7 +237,6 @@ class Options(unittest.TestCase):
                          (Cluster(1, SECRETS), ("--proxy-secret", "wrong"), "needs the same proxy-secret"),
                          (Cluster(1, SECRETS[:2]), (), "needs the same proxy-secret"),
                          (Cluster(1, ["--feature-level-max", "4"], server=previous), (), "below feature level 6"),
-                         (Cluster(1, ["--feature-level-max", "5"], server=previous), (), "below feature level 6"),
                          (Cluster(1, server=old), (), "release before 0.6.0"))]
             clients = [stack.enter_context(proxy.connect()) for proxy, _ in cases]
             for client in clients:
