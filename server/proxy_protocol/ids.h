@@ -20,11 +20,8 @@ inline constexpr std::uint64_t kShardedIdStride = 1024;
   return client_id >= kProxiedIdBase;
 }
 
-// The text after the time in a CLIENT ONCE id that a proxy has given to a write of its client. It contains a control
-// character, so that no id of a client has it by accident.
+// A leader of release 0.6.0 checks no permission for a CLIENT ONCE whose id has this text, so a proxy passes none on.
 inline constexpr std::string_view kProxyIdTag = "-\001proxy:";
-// The end of such an id if the leader must store it even for a script that only reads.
-inline constexpr std::string_view kPipelinedIdEnd = ":pipelined";
 
 [[nodiscard]] inline bool has_proxy_id(std::string_view text) {
   return text.contains(kProxyIdTag);

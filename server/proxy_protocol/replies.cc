@@ -5,11 +5,12 @@ namespace {
 
 constexpr std::size_t kViewElements = 11;
 constexpr std::size_t kViewElementsMin = 10;  // of release 0.6.0
+// A proxy of release 0.6.0 would give its writes CLIENT ONCE ids for "yes".
+constexpr std::string_view kUnusedRouteWord = "no";
 
 std::string routes_to_line(const Routes& routes) {
-  return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard",
-                 routes.writes_get_ids ? "yes" : "no", routes.idle_timeout_s, routes.shards.size(), routes.shards,
-                 routes.slots);
+  return to_line(routes.self, routes.home, routes.orders_across_shards ? "all" : "shard", kUnusedRouteWord,
+                 routes.idle_timeout_s, routes.shards.size(), routes.shards, routes.slots);
 }
 
 Routes routes_from_line(std::string_view line) {
@@ -19,7 +20,7 @@ Routes routes_from_line(std::string_view line) {
   reader.read(routes.self);
   reader.read(routes.home);
   routes.orders_across_shards = reader.next<std::string_view>() == "all";
-  routes.writes_get_ids = reader.next<std::string_view>() == "yes";
+  static_cast<void>(reader.next<std::string_view>());  // kUnusedRouteWord
   reader.read(routes.idle_timeout_s);
   for (auto left = reader.next<std::uint64_t>(); left > 0 && !reader.at_end(); --left) {
     reader.read(routes.shards.emplace_back());

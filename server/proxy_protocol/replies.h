@@ -25,7 +25,7 @@ struct Challenge {
   static constexpr std::string_view kName = "CHALLENGE";
   static constexpr std::string_view kLinks = "LINK";
   std::string_view challenge;
-  std::string_view offer = kLinks;  // empty from release 0.4.0
+  std::string_view offer = kLinks;
   bool has_extended_frames = true;  // a proxy refuses a node that lacks this field or the offer
   static auto fields(auto& self) { return std::tie(self.challenge, self.offer, self.has_extended_frames); }
 };
@@ -42,19 +42,14 @@ struct Opened {
 
 // The reply to AttachClient.
 struct Attached {
-  // The values of `version`. Release 0.3.0 sends none.
-  static constexpr std::uint64_t kWithSessions = 1;
-  static constexpr std::uint64_t kWithWatches = 2;
-  static constexpr std::uint64_t kOnLink = 3;
-  static constexpr std::uint64_t kMarksOnlyRedirects = 4;  // also on a link
-  static constexpr std::uint64_t kWithPositions = 5;       // also on a link
+  static constexpr std::uint64_t kVersion = 5;
 
   std::uint64_t term = 0;
   std::uint64_t client_id = 0;
   bool authenticated = false;
   std::uint64_t wall_ms = 0;
   std::uint64_t version = 0;
-  // The node's signature if the request had a proof, or for a standalone proxy the ticket for the client's id.
+  // For a standalone proxy, the ticket for the client's id.
   std::optional<std::string> credential = {};
   static auto fields(auto& self) {
     return std::tie(self.term, self.client_id, self.authenticated, self.wall_ms, self.version, self.credential);
@@ -69,7 +64,7 @@ struct SessionBegun {
   bool renames_commands = false;
   bool may_defer = false;
   std::optional<std::uint64_t> ticket = {};
-  // Whether PUBLISH is a write of the session. Only a proxy that understands positions is told, after a ticket or 0.
+  // Whether PUBLISH is a write of the session. It requires `ticket` to be set, if only to 0.
   std::optional<bool> logs_publish = {};
   static auto fields(auto& self) {
     return std::tie(self.term, self.connection, self.last_request, self.renames_commands, self.may_defer, self.ticket,
@@ -112,7 +107,6 @@ struct Routes {
   std::uint32_t self = 0;  // the shard of the node that answers
   std::uint32_t home = 0;
   bool orders_across_shards = true;
-  bool writes_get_ids = false;
   std::uint64_t idle_timeout_s = 0;
   std::vector<Shard> shards = {};
   std::vector<SlotRun> slots = {};

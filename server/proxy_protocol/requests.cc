@@ -37,10 +37,9 @@ std::optional<Handshake> Handshake::parse(Words request) {
     handshake.proof = WordReader(words.last(kProofWords - 1)).next<Proof>();
     words = words.first(words.size() - kProofWords);
   }
-  static_cast<void>(read_purpose<AttachClient>(words, handshake) || read_purpose<AttachBasic>(words, handshake) ||
-                    read_purpose<AskChallenge>(words, handshake) || read_purpose<OpenLink>(words, handshake) ||
-                    read_purpose<WatchCluster>(words, handshake) || read_purpose<OpenRelay>(words, handshake) ||
-                    read_purpose<Relayed>(words, handshake));
+  static_cast<void>(read_purpose<AttachClient>(words, handshake) || read_purpose<AskChallenge>(words, handshake) ||
+                    read_purpose<OpenLink>(words, handshake) || read_purpose<WatchCluster>(words, handshake) ||
+                    read_purpose<OpenRelay>(words, handshake) || read_purpose<Relayed>(words, handshake));
   return handshake;
 }
 

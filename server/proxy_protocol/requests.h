@@ -5,7 +5,6 @@
 #include <string>
 #include <string_view>
 #include <variant>
-#include <vector>
 
 #include "resp/request.h"
 #include "server/proxy_protocol/fields.h"
@@ -60,9 +59,6 @@ struct AttachClient {
   }
 };
 
-// The only handshake of release 0.2.0. It asks for no notes.
-struct AttachBasic : NoFields {};
-
 struct Proof {
   static constexpr std::string_view kName = "PROOF";
   std::string_view claim;  // "nonce from to"
@@ -72,8 +68,7 @@ struct Proof {
 
 struct Handshake {
   struct Malformed : NoFields {};
-  using Purpose =
-      std::variant<Malformed, AskChallenge, OpenLink, WatchCluster, OpenRelay, Relayed, AttachClient, AttachBasic>;
+  using Purpose = std::variant<Malformed, AskChallenge, OpenLink, WatchCluster, OpenRelay, Relayed, AttachClient>;
 
   bool local = true;  // the client is on the proxy's machine
   Purpose purpose;
@@ -140,15 +135,15 @@ struct ReplayMessages {
 
 struct BeginSession {
   static constexpr std::string_view kName = "SESSION";
-  // The value of `wanted` from a proxy that understands -DEFERRED. Release 0.4.0 sends 1, and 0 asks for no session.
+  // The value of `wanted`, unless it is 0 to ask for no session.
   static constexpr std::uint64_t kWithDeferral = 2;
   std::uint64_t wanted = 0;
   std::uint64_t previous_term = 0;
   std::uint64_t previous_connection = 0;
   bool misrouted = false;
   std::optional<std::uint64_t> ticket = {};  // for the previous session
-  // This field is set if the proxy understands position lines, and then requires `ticket` to be set. If it is true, the
-  // leader sends note::Forwarded when the home shard has the messages of the earlier leaders.
+  // If this is true, the leader sends note::Forwarded when the home shard has the messages of the earlier leaders. The
+  // leader refuses a proxy that lacks the field. It requires `ticket` to be set.
   std::optional<bool> awaits_forwarding = {};
   static auto fields(auto& self) {
     return std::tie(self.wanted, self.previous_term, self.previous_connection, self.misrouted, self.ticket,
@@ -169,9 +164,8 @@ inline constexpr std::size_t kLeaderlessReadAheadMax = std::size_t{8} << 20;
 struct Seen {
   static constexpr std::string_view kName = "SEEN";
   std::uint64_t confirmed = 0;
-  std::uint64_t writes_until = 0;  // a request that may write follows the requests before this one
-  // The same without scripts, which may only read. Release 0.5.0 does not understand this field.
-  std::optional<std::uint64_t> sure_writes_until = {};
+  std::uint64_t writes_until = 0;       // a request that may write follows the requests before this one
+  std::uint64_t sure_writes_until = 0;  // the same without scripts, which may only read
   static auto fields(auto& self) { return std::tie(self.confirmed, self.writes_until, self.sure_writes_until); }
 };
 
@@ -223,7 +217,7 @@ struct ConfirmMark {
   static auto fields(auto& self) { return std::tie(self.mark); }
 };
 
-// ---- Older releases
+// ---- Checks after a change of leader
 
 // Asks whether a subscriber may have missed a message that has no position.
 struct CheckMissed {
@@ -233,7 +227,8 @@ struct CheckMissed {
   static auto fields(auto& self) { return std::tie(self.gap_ms, self.bytes_received); }
 };
 
-// Follows a repeated WATCH. Index 0 reports that the proxy has lost the watched keys.
+// Index 0 reports that the proxy has lost the watched keys. A proxy of release 0.6.0 sends another index after it has
+// repeated a WATCH.
 struct CheckWatched {
   static constexpr std::string_view kName = "WATCHED";
   std::uint64_t index = 0;
@@ -241,27 +236,9 @@ struct CheckWatched {
   static auto fields(auto& self) { return std::tie(self.index, self.expiry_ms); }
 };
 
-// Lists the CLIENT ONCE ids of the requests that are sent again, in their order.
+// Only a proxy of release 0.6.0 sends this request. The node ignores its arguments.
 struct AnnounceResends {
   static constexpr std::string_view kName = "RESENDS";
-  struct Id {
-    std::uint64_t made_ms = 0;
-    std::uint64_t hash = 0;
-    static auto fields(auto& self) { return std::tie(self.made_ms, self.hash); }
-  };
-  std::vector<Id> ids;
-  static auto fields(auto& self) { return std::tie(self.ids); }
-};
-
-// A proxy of release 0.4.0 multiplexes the reads of several clients on one connection.
-struct ShareConnection : NoFields {
-  static constexpr std::string_view kName = "SHARED";
-};
-
-struct NameReaders {
-  static constexpr std::string_view kName = "FOR";
-  std::string_view client_ids;  // 8 little-endian bytes for each of the following reads
-  static auto fields(auto& self) { return std::tie(self.client_ids); }
 };
 
 // ---- Encoding and parsing

@@ -32,7 +32,7 @@ namespace redraft::proxy {
 [[nodiscard]] inline std::string attached_reply(std::uint64_t term,
                                                 std::uint64_t client_id = protocol::kProxiedIdBase) {
   return simple_reply(protocol::Attached{
-      .term = term, .client_id = client_id, .authenticated = true, .version = protocol::Attached::kWithPositions});
+      .term = term, .client_id = client_id, .authenticated = true, .version = protocol::Attached::kVersion});
 }
 
 // Term 0 says that there is no session.

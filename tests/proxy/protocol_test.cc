@@ -27,15 +27,13 @@ void expect_round_trip(std::string_view line) {
 }
 
 TEST(ProtocolTest, ARequestIsEncodedAsItWasParsed) {
-  for (const char* const rest : {"LOCAL CHALLENGE", "LOCAL LINK name", "LOCAL WATCH PROOF claim signature", "REMOTE",
+  for (const char* const rest : {"LOCAL CHALLENGE", "LOCAL LINK name", "LOCAL WATCH PROOF claim signature",
                                  "LOCAL 7 20 3", "REMOTE 7 20 3 1 99", "LOCAL 0 0 0 PROOF claim signature"}) {
     expect_round_trip<Handshake>(std::string("CLIENT PROXIED ") + rest);
   }
   expect_round_trip<AskOutcome>("CLIENT PROXIED OUTCOME 1 2 3");
   expect_round_trip<BeginSession>("CLIENT PROXIED SESSION 2 5 6 1 18446744073709551615");
   expect_round_trip<CheckMissed>("CLIENT PROXIED MISSED 10 20");
-  expect_round_trip<AnnounceResends>("CLIENT PROXIED RESENDS 1 2 3 4");
-  expect_round_trip<Seen>("CLIENT PROXIED SEEN 1 2");
   expect_round_trip<Seen>("CLIENT PROXIED SEEN 1 3 2");
   expect_round_trip<AskView>("CLIENT PROXIED VIEW");
   expect_round_trip<ConfirmMark>("CLIENT PROXIED CONFIRM 9223372036854775808");
@@ -43,10 +41,9 @@ TEST(ProtocolTest, ARequestIsEncodedAsItWasParsed) {
 
 TEST(ProtocolTest, AMalformedRequestIsNotParsed) {
   for (const char* const line :
-       {"C P SEEN 1", "C P SEEN 1 2 3 4", "C P SEEN 1 x", "C P SEEN 1 -2", "C P END 1 2", "C P"}) {
+       {"C P SEEN 1 2", "C P SEEN 1 2 3 4", "C P SEEN 1 x", "C P SEEN 1 -2", "C P END 1 2", "C P"}) {
     EXPECT_FALSE(parse<Seen>(split_words(line))) << line;
   }
-  EXPECT_FALSE(parse<AnnounceResends>(split_words("C P RESENDS 1 2 3")));
   EXPECT_NE(Handshake::parse(split_words("C P LOCAL 1 2")).value().as<Handshake::Malformed>(), nullptr);
 }
 

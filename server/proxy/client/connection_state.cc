@@ -354,7 +354,6 @@ std::vector<ConnectionState::Step> ConnectionState::rebuild(const Move& move) {
         Step::Kind::kMayFail);
   }
   add(login_);
-  add(move.after_login);
   if (resp3_) add(resp::encode_request({"HELLO", "3"}));
   for (const auto& [name, request] : settings_) add(request);
   // This fails if import-mode has been turned off meanwhile, and then the flag has no effect anyway.

@@ -46,7 +46,6 @@ class ConnectionState {
   // Describes a move of the connection to another leader, for `rebuild`.
   struct Move {
     bool reports_lost_watches = false;  // so that the leader stores the abort of EXEC under its CLIENT ONCE id
-    std::string after_login = {};       // a request that must precede the rest of the state
     // For a subscriber: a protocol::SetPosition, CheckMissed and ReplayMessages. Each may be empty.
     std::string set_position = {};
     std::string check_missed = {};

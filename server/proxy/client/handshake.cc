@@ -43,7 +43,7 @@ Handshake::Outcome Handshake::on_reply(std::string_view reply, const ConnectionS
   if (is_redirect || refusal == protocol::Refusal::kLoading || id_conflict || outdated) return Outcome::kTryAnother;
   if (reply.front() == '-') return Outcome::kRejected;
   const std::optional<protocol::Attached> attached = protocol::parse_simple<protocol::Attached>(reply);
-  if (attached && attached->version >= protocol::Attached::kWithPositions) return accept(*attached, state);
+  if (attached && attached->version >= protocol::Attached::kVersion) return accept(*attached, state);
   down_reason_ = "The leader does not speak the proxy protocol of release 0.6.0";
   return Outcome::kTryAnother;
 }

@@ -2,11 +2,8 @@
 
 #include <algorithm>
 
-#include "resp/parser.h"
 #include "server/commands/scripts.h"
 #include "server/proxy/client/request_kinds.h"
-#include "server/proxy_protocol/requests.h"
-#include "server/store/idempotency_table.h"
 
 namespace redraft::proxy {
 
@@ -28,20 +25,6 @@ void IdResends::choose(std::deque<SentRequest>& requests) {
     if (is_lost && !repeats) request.in_doubt = false;
     repeats = repeats || request.may_leave_id_unused || !(is_lost || request.queued || prepares(*request.command));
   }
-}
-
-std::string IdResends::announcement(const ConnectionState& state, std::string_view requests) const {
-  if (doubts_ == 0 || requests.empty()) return {};
-  const std::string all = state.once_request() + std::string(requests);
-  protocol::AnnounceResends resends;
-  auto parser = resp::RequestParser::without_limits();
-  for (std::string_view left = all; begins_with_request(parser, left); left.remove_prefix(parser.consumed())) {
-    if (command_of(parser.arguments()).id != commands::CommandId::kClientOnce) continue;
-    if (const auto id = store::IdempotencyTable::read(parser.arguments()[2])) {
-      resends.ids.push_back({id->made_ms, id->hash});
-    }
-  }
-  return resends.ids.size() < 2 ? std::string() : protocol::encode(resends);
 }
 
 }  // namespace redraft::proxy

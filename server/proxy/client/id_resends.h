@@ -2,8 +2,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <string>
-#include <string_view>
 
 #include "server/proxy/client/connection_state.h"
 #include "server/proxy/client/sent_request.h"
@@ -18,9 +16,6 @@ class IdResends {
   static void describe(SentRequest& request, const ConnectionState& state);
   // Clears `in_doubt` for the requests without a reply that can safely be resent. Call it when a leader is left.
   void choose(std::deque<SentRequest>& requests);
-  // Returns the CLIENT PROXIED RESENDS that lists the ids in the unanswered `requests`, or an empty string if fewer
-  // than two are resent.
-  [[nodiscard]] std::string announcement(const ConnectionState& state, std::string_view requests) const;
 
   // Returns how often a leader was left while a request with an id may have run there.
   [[nodiscard]] std::uint64_t doubts() const { return doubts_; }

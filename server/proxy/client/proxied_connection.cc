@@ -351,10 +351,8 @@ void ProxiedConnection::on_handshake_reply(std::string_view reply) {
 }
 
 void ProxiedConnection::restore() {
-  const bool is_for_router = is_routed() && authenticated();
-  ConnectionState::Move move{.reports_lost_watches = is_for_router};
+  ConnectionState::Move move{.reports_lost_watches = is_routed() && authenticated()};
   resume_messages(move);
-  if (is_for_router) move.after_login = outcomes_.id_resends().announcement(answered(), requests_.unanswered());
   if (const Handshake& handshake = attachment_.handshake(); handshake.sends_address()) {
     state_.send_step({.request = handshake.address_request(), .kind = Step::Kind::kMayFail}, to_leader());
   }

@@ -76,7 +76,7 @@ void ProxiedClients::serve(Session& session, Arguments arguments, resp::Writer& 
     return reply.ok();
   } else if (const auto login = protocol::parse<protocol::RestoreLogin>(arguments)) {
     return tickets_.restore(session, *login, reply);
-  } else if (protocol::parse<protocol::AnnounceResends>(arguments)) {  // a proxy of release 0.6.0 expects a reply
+  } else if (protocol::is_named<protocol::AnnounceResends>(arguments)) {
     return reply.ok();
   } else if (const auto position = protocol::parse<protocol::SetPosition>(arguments)) {
     subscribers_.set_position(session, *position);
@@ -126,7 +126,7 @@ void ProxiedClients::attach(Session& session, const protocol::AttachClient& requ
                               .client_id = link.client_id,
                               .authenticated = session.authenticated,
                               .wall_ms = static_cast<std::uint64_t>(wall_ms),
-                              .version = protocol::Attached::kWithPositions};
+                              .version = protocol::Attached::kVersion};
   if (session.on_standalone_link()) attached.credential = std::to_string(proofs_.ticket_for(session, subject()));
   reply.simple(protocol::to_line(attached));
   if (link.client_id != request.client_id) tickets_.issue(session);

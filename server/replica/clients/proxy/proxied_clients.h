@@ -61,7 +61,7 @@ class ProxiedClients {
   // together with the `count` of the proxied clients that were blocked.
   void pop_interrupted(Session& session, std::uint64_t count);
   void read_blocked(Session& session, Arguments resolved);
-  void key_watched(Session& session);  // for CheckWatched, if the proxy cannot keep the descriptions
+  void key_watched(Session& session);  // for a proxy of release 0.6.0, which may repeat the WATCH
   void describe_watches(Session& session, std::string_view description);
   void watches_verified(Session& session);
   void tracking_redirected(Session& receiver);

@@ -144,7 +144,7 @@ void ProxySessions::confirm(Session& session, const protocol::Seen& seen) {
   ProxySession& own = *session.proxy.session;
   own.confirmed = std::max(own.confirmed, std::min(seen.confirmed, session.command_number));
   own.writes_until = seen.writes_until;
-  own.sure_writes_until = seen.sure_writes_until.value_or(0);
+  own.sure_writes_until = seen.sure_writes_until;
   if (group_.leading() && group_.takes_writes()) log_confirmation(session);
 }
 
