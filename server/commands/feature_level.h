@@ -82,7 +82,6 @@ enum class Feature : std::uint8_t {
                                // extra margin, and eviction pays back an overdraft (memory_budget.h).
   kOwnMath = 4,                // Subnormals, tonumber and close cases of Lua's math do not depend on the C library.
   kOwnRegex = 4,               // ARGREP and JSONPath's =~ use server/regex, not RE2. ARGREP's steps are limited.
-  kProxyProofs = 4,            // A proxy port proves its identity to the nodes that it connects to.
   kSkipInitialScanCheck = 4,   // An index's keys cannot be dropped if SKIPINITIALSCAN may have skipped some.
                                // FT.CREATE does not store that option if there is nothing to skip.
   kUnlimitedSearchOption = 4,  // FT.CONFIG GET shows a negative value as "unlimited".
