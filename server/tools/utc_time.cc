@@ -1,85 +1,71 @@
 #include "server/tools/utc_time.h"
 
-#include <chrono>
+#include <array>
+#include <ctime>
+#include <string>
 
 namespace redraft::tools {
 namespace {
 
-// Parses the text of a timestamp from left to right. A mismatch is recorded, and `matched` reports it at the end.
-class TimeScanner {
- public:
-  explicit TimeScanner(std::string_view text) : rest_(text) {}
+// Removes the first character if it is one of `choices`.
+bool take_one_of(std::string_view& text, std::string_view choices) {
+  if (text.empty() || !choices.contains(text.front())) return false;
+  text.remove_prefix(1);
+  return true;
+}
 
-  // Consumes the next character if it is one of `choices`.
-  bool accept(std::string_view choices) {
-    if (rest_.empty() || !choices.contains(rest_.front())) return false;
-    rest_.remove_prefix(1);
-    return true;
+// Reads and removes the fields of `format`. strptime also accepts blanks and numbers without their leading zeros, which
+// would hide a typing error, so the text must be what strftime writes.
+bool take_time_fields(std::string_view& text, const char* format, std::tm& fields) {
+  if (strptime(std::string(text).c_str(), format, &fields) == nullptr) return false;
+  std::array<char, 16> written{};
+  const std::size_t size = std::strftime(written.data(), written.size(), format, &fields);
+  if (!text.starts_with(std::string_view(written.data(), size))) return false;
+  text.remove_prefix(size);
+  return true;
+}
+
+int seconds_of_day(const std::tm& time) {
+  return time.tm_hour * 3600 + time.tm_min * 60 + time.tm_sec;
+}
+
+// Returns the seconds by which the zone is ahead of UTC.
+std::optional<int> parse_zone(std::string_view text) {
+  take_one_of(text, " ");
+  if (text == "Z" || text == "z" || text == "UTC") return 0;
+  const int sign = text.starts_with('-') ? -1 : 1;
+  if (!take_one_of(text, "+-")) return std::nullopt;
+  for (const char* const format : {"%H:%M", "%H%M", "%H"}) {
+    std::tm offset{};
+    std::string_view rest = text;
+    if (take_time_fields(rest, format, offset) && rest.empty()) return sign * seconds_of_day(offset);
   }
-  void expect(std::string_view choices) { valid_ = accept(choices) && valid_; }
-
-  int number(int digits, int highest) {
-    int value = 0;
-    for (int i = 0; i < digits; ++i) value = value * 10 + digit();
-    valid_ = valid_ && value <= highest;
-    return value;
-  }
-
-  int fraction_ms() {
-    int value = 100 * digit();
-    for (int weight = 10; at_digit(); weight /= 10) value += weight * digit();
-    return value;
-  }
-
-  // Returns the minutes by which the zone is ahead of UTC.
-  int zone_minutes() {
-    accept(" ");
-    if (rest_ == "Z" || rest_ == "z" || rest_ == "UTC") {
-      rest_ = {};
-      return 0;
-    }
-    const int sign = rest_.starts_with('-') ? -1 : 1;
-    expect("+-");
-    const int hours = number(2, 23);
-    return sign * (hours * 60 + (accept(":") || at_digit() ? number(2, 59) : 0));
-  }
-
-  [[nodiscard]] bool matched() const { return valid_ && rest_.empty(); }
-
- private:
-  [[nodiscard]] bool at_digit() const { return !rest_.empty() && rest_.front() >= '0' && rest_.front() <= '9'; }
-  int digit() {
-    const int value = at_digit() ? rest_.front() - '0' : 0;
-    expect("0123456789");
-    return value;
-  }
-
-  std::string_view rest_;
-  bool valid_ = true;
-};
+  return std::nullopt;
+}
 
 }  // namespace
 
 std::optional<std::uint64_t> parse_time_with_zone(std::string_view text) {
-  namespace chrono = std::chrono;
-  TimeScanner scanner(text);
-  const chrono::year year(scanner.number(4, 9999));
-  scanner.expect("-");
-  const int month = scanner.number(2, 12);
-  scanner.expect("-");
-  const chrono::year_month_day date = year / month / scanner.number(2, 31);
-  scanner.expect("Tt ");
-  chrono::milliseconds time = chrono::hours(scanner.number(2, 23));
-  scanner.expect(":");
-  time += chrono::minutes(scanner.number(2, 59));
-  if (scanner.accept(":")) {
-    time += chrono::seconds(scanner.number(2, 60));
-    if (scanner.accept(".,")) time += chrono::milliseconds(scanner.fraction_ms());
+  std::tm date{};
+  std::tm time{};
+  if (!take_time_fields(text, "%Y-%m-%d", date) || !take_one_of(text, "Tt ")) return std::nullopt;
+  if (!take_time_fields(text, "%H:%M", time)) return std::nullopt;
+  int fraction_ms = 0;
+  if (take_time_fields(text, ":%S", time) && take_one_of(text, ".,")) {
+    const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
+    if (digits.empty()) return std::nullopt;
+    for (int weight = 100; const char digit : digits.substr(0, 3)) {
+      fraction_ms += weight * (digit - '0');
+      weight /= 10;
+    }
+    text.remove_prefix(digits.size());
   }
-  time -= chrono::minutes(scanner.zone_minutes());
-  if (!scanner.matched() || !date.ok()) return std::nullopt;
-  time += chrono::sys_days(date).time_since_epoch();
-  return time.count() < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(time.count()));
+  const std::optional<int> zone_s = parse_zone(text);
+  const int day = date.tm_mday;
+  const std::time_t midnight_s = timegm(&date);  // this moves a day that does not exist into the next month
+  if (!zone_s || date.tm_mday != day || time.tm_sec > 60) return std::nullopt;
+  const std::int64_t time_ms = (midnight_s + seconds_of_day(time) - *zone_s) * 1000 + fraction_ms;
+  return time_ms < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(time_ms));
 }
 
 }  // namespace redraft::tools

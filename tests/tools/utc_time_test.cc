@@ -32,6 +32,22 @@ TEST(UtcTime, RejectsAmbiguousAndImpossibleTimes) {
   }
 }
 
+TEST(UtcTime, RejectsNumbersWithMissingOrExtraDigits) {
+  for (const char* text :
+       {"2026-1-31T12:00:00Z", "2026-01-3T12:00:00Z", "2026-01-31T 2:00:00Z", "2026-01-31T12:3Z", "2026-01-31T12:00:6Z",
+        "2026-01-31T12:00:61Z", " 2026-01-31T12:00:00Z", "2026-01-31T12:00.5Z", "2026-01-31T12:00:00+1",
+        "2026-01-31T12:00:00+010", "2026-01-31T12:00:00  Z"}) {
+    EXPECT_FALSE(parse_time_with_zone(text).has_value()) << text;
+  }
+}
+
+TEST(UtcTime, HandlesTheEdgesOfTheCalendar) {
+  EXPECT_EQ(parse_time_with_zone("1969-12-31T23:00-01"), 0U);
+  EXPECT_EQ(parse_time_with_zone("2026-01-30T23:59:60Z"), kNoon_ms - 12 * 3'600'000);
+  EXPECT_EQ(format_utc(parse_time_with_zone("2000-02-29T00:00Z").value()), "2000-02-29T00:00:00.000Z");
+  EXPECT_EQ(format_utc(~std::uint64_t{0}), "584556019-04-03T14:25:51.615Z");
+}
+
 TEST(UtcTime, ParsesItsOwnOutput) {
   EXPECT_EQ(format_utc(kNoon_ms + 7), "2026-01-31T12:00:00.007Z");
   std::mt19937_64 random(1);
