@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "server/commands/letter_case.h"
 
 namespace redraft::commands {
@@ -22,16 +23,6 @@ Error error_line(std::string line) {
 bool is_hash(std::string_view text) {
   return text.size() == kHashSize &&
          std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
-}
-
-std::vector<std::string_view> split_words(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    const std::string_view word = text.substr(0, text.find(' '));
-    text.remove_prefix(std::min(text.size(), word.size() + 1));
-    if (!word.empty()) words.push_back(word);
-  }
-  return words;
 }
 
 AclSelector new_selector(bool channels_by_default) {
@@ -105,7 +96,7 @@ Status AclUser::apply(std::string_view rule, bool channels_by_default, std::uint
     }
   } else if (rule.starts_with('(') && rule.ends_with(')')) {
     AclSelector selector = new_selector(channels_by_default);
-    for (const std::string_view word : split_words(rule.substr(1, rule.size() - 2))) {
+    for (const std::string_view word : split(rule.substr(1, rule.size() - 2))) {
       if (Status applied = selector.apply(word, level); !applied) return applied;
     }
     selectors.push_back(std::move(selector));
@@ -178,7 +169,7 @@ void AclUsers::adopt(const store::Store::Users& users, bool channels_by_default)
   for (const auto& [name, stored] : users) {
     AclUser& user = users_[name];
     user.id = stored.id;
-    const std::vector<std::string_view> words = split_words(stored.rules);
+    const std::vector<std::string_view> words = split(stored.rules);
     const Result<std::vector<std::string>> rules = join_selectors(words);
     ensure(rules.ok(), "users' rules were checked before they were stored");
     for (const std::string& rule : *rules) {
@@ -231,7 +222,7 @@ Result<AclUsers::ByName> AclUsers::load(std::span<const std::string_view> change
   users.emplace("default", default_user_of_old());
   for (std::size_t i = 1; i + 1 < change.size(); i += 2) {
     std::vector<std::string_view> one{"setuser", change[i]};
-    const std::vector<std::string_view> rules = split_words(change[i + 1]);
+    const std::vector<std::string_view> rules = split(change[i + 1]);
     one.insert(one.end(), rules.begin(), rules.end());
     if (change[i] == "default") users["default"] = new_user(channels_by_default);
     if (Status set = set_user(users, one, channels_by_default, level); !set) return set.error();

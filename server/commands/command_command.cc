@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "resp/number.h"
 #include "server/commands/docs.h"
 #include "server/commands/glob.h"
@@ -106,23 +107,6 @@ std::size_t count_top_level() {
   return count;
 }
 
-// The word before `separator`; `rest` keeps what stands behind it.
-std::string_view take_word(std::string_view& rest, char separator) {
-  const std::size_t at = rest.find(separator);
-  const std::string_view word = rest.substr(0, at);
-  rest = at == std::string_view::npos ? std::string_view() : rest.substr(at + 1);
-  return word;
-}
-
-std::size_t count_words(std::string_view text, char separator) {
-  std::size_t count = 0;
-  while (!text.empty()) {
-    take_word(text, separator);
-    ++count;
-  }
-  return count;
-}
-
 template <class Names>
 void write_names(std::uint32_t bits, const Names& names, std::string_view prefix, resp::Writer& reply) {
   std::size_t count = 0;
@@ -208,9 +192,9 @@ void write_info(const Command* command, resp::Writer& reply) {
   reply.integer(command->range.last);
   reply.integer(command->range.step);
   write_names(command->categories, kCategoryNames, "@", reply);
-  std::string_view tips = docs.tips;
-  reply.set(count_words(tips, ' '));
-  while (!tips.empty()) reply.bulk(take_word(tips, ' '));
+  const std::vector<std::string_view> tips = split(docs.tips);
+  reply.set(tips.size());
+  for (const std::string_view tip : tips) reply.bulk(tip);
   const std::vector<KeySpec> specs = read_key_specs(docs.keys);
   reply.set(specs.size());
   for (const KeySpec& spec : specs) write_key_spec(spec, reply);
@@ -308,18 +292,17 @@ void write_docs(const Command& command, resp::Writer& reply) {
   if (deprecated) {
     std::string_view replaced_by = docs.deprecated;
     reply.bulk("deprecated_since");
-    reply.bulk(take_word(replaced_by, ' '));
+    reply.bulk(take_until(replaced_by, " "));
     reply.bulk("replaced_by");
     reply.bulk(replaced_by);
   }
   if (!docs.history.empty()) {
-    std::string_view history = docs.history;
+    const std::vector<std::string_view> history = split(docs.history, "\n");
     reply.bulk("history");
-    reply.set(count_words(history, '\n'));
-    while (!history.empty()) {
-      std::string_view text = take_word(history, '\n');
+    reply.set(history.size());
+    for (std::string_view text : history) {
       reply.array(2);
-      reply.bulk(take_word(text, ' '));
+      reply.bulk(take_until(text, " "));
       reply.bulk(text);
     }
   }

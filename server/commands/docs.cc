@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "resp/number.h"
 
 namespace redraft::commands {
@@ -11,14 +12,6 @@ namespace {
 
 constexpr std::string_view kEndOfNotation = "the notation of key specifications and arguments is well formed";
 
-// The text before `separator` (or all of it); `rest` keeps what stands behind.
-std::string_view cut(std::string_view& rest, std::string_view separator) {
-  const std::size_t at = rest.find(separator);
-  const std::string_view head = rest.substr(0, at);
-  rest = at == std::string_view::npos ? std::string_view() : rest.substr(at + separator.size());
-  return head;
-}
-
 std::int64_t number(std::string_view text) {
   const auto value = resp::parse_int64(text);
   ensure(value.has_value(), kEndOfNotation);
@@ -26,16 +19,16 @@ std::int64_t number(std::string_view text) {
 }
 
 void read_numbers(std::string_view text, std::int64_t (&numbers)[3]) {
-  for (std::int64_t& value : numbers) value = number(cut(text, ":"));
+  for (std::int64_t& value : numbers) value = number(take_until(text, ":"));
 }
 
 KeySpec read_key_spec(std::string_view text) {
   KeySpec spec;
   std::string_view rest = text;
-  text = cut(rest, " !");
+  text = take_until(rest, " !");
   spec.note = rest;
   std::vector<std::string_view> words;
-  while (!text.empty()) words.push_back(cut(text, " "));
+  while (!text.empty()) words.push_back(take_until(text, " "));
   ensure(words.size() >= 2, kEndOfNotation);
 
   const std::string_view find = words.back();
@@ -54,7 +47,7 @@ KeySpec read_key_spec(std::string_view text) {
     spec.begin_number = number(begin.substr(1));
   } else if (begin != "?") {
     spec.begin = KeySpec::Begin::kKeyword;
-    spec.keyword = cut(begin, "/");
+    spec.keyword = take_until(begin, "/");
     spec.begin_number = number(begin);
   }
   spec.flags = std::move(words);
@@ -65,7 +58,7 @@ KeySpec read_key_spec(std::string_view text) {
 
 std::vector<KeySpec> read_key_specs(std::string_view notation) {
   std::vector<KeySpec> specs;
-  while (!notation.empty()) specs.push_back(read_key_spec(cut(notation, "; ")));
+  while (!notation.empty()) specs.push_back(read_key_spec(take_until(notation, "; ")));
   return specs;
 }
 

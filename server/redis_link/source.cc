@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "resp/number.h"
 #include "resp/request.h"
 
@@ -22,16 +23,6 @@ constexpr std::size_t kLineMax = 4096;
 constexpr std::size_t kMarkSize = 40;             // the random marker that ends an RDB file of unknown size
 constexpr std::chrono::seconds kReplTimeout{60};  // repl-timeout; a Redis sends a ping every ten seconds
 constexpr std::chrono::seconds kAckInterval{1};
-
-std::vector<std::string_view> split(std::string_view line) {
-  std::vector<std::string_view> words;
-  while (!line.empty()) {
-    const std::size_t end = std::min(line.find(' '), line.size());
-    if (end > 0) words.push_back(line.substr(0, end));
-    line.remove_prefix(std::min(end + 1, line.size()));
-  }
-  return words;
-}
 
 }  // namespace
 

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/text.h"
 #include "resp/number.h"
 
 namespace redraft::search {
@@ -24,9 +25,7 @@ std::string ascii_lowercase(std::string_view text) {
 }
 
 std::string_view trim_spaces(std::string_view text) {
-  while (!text.empty() && resp::is_space(text.front())) text.remove_prefix(1);
-  while (!text.empty() && resp::is_space(text.back())) text.remove_suffix(1);
-  return text;
+  return trim(text, resp::is_space);
 }
 
 std::optional<double> parse_number(std::string_view text) {

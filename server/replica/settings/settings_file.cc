@@ -14,6 +14,7 @@
 #include <system_error>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "server/commands/feature_level.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/settings/config_files.h"
@@ -42,12 +43,6 @@ int hex_digit(char c) {
   if (c >= 'a' && c <= 'f') return c - 'a' + 10;
   if (c >= 'A' && c <= 'F') return c - 'A' + 10;
   return -1;
-}
-
-std::string_view trimmed(std::string_view line) {
-  const std::size_t begin = line.find_first_not_of(kSpace);
-  if (begin == std::string_view::npos) return {};
-  return line.substr(begin, line.find_last_not_of(kSpace) - begin + 1);
 }
 
 Error fatal_error(std::string_view message, std::size_t line = 0, std::string_view text = {}) {
@@ -172,9 +167,9 @@ std::string quoted(std::string_view word) {
 }
 
 std::string_view directive_text(std::string_view line) {
-  line = trimmed(line);
+  line = trim(line);
   if (line.starts_with(kDowngradePrefix)) {
-    const std::string_view rest = trimmed(line.substr(kDowngradePrefix.size()));
+    const std::string_view rest = trim(line.substr(kDowngradePrefix.size()));
     if (commands::equals_ignoring_case(rest.substr(0, rest.find_first_of(kSpace)), "feature-level-max")) return rest;
   }
   return line.starts_with('#') ? std::string_view() : line;
@@ -200,7 +195,7 @@ Result<std::string> read_text_file(const std::string& path) {
 }
 
 std::string_view secret_of_text(std::string_view text) {
-  return trimmed(text);
+  return trim(text);
 }
 
 Result<std::string> read_secret_file(const std::string& path) {

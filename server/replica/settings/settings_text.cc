@@ -6,6 +6,7 @@
 #include <limits>
 #include <optional>
 
+#include "base/text.h"
 #include "server/commands/letter_case.h"
 #include "server/replica/settings/settings_table.h"
 
@@ -29,16 +30,6 @@ std::string joined(Words words, std::string_view separator = " ") {
     result += word;
   }
   return result;
-}
-
-std::vector<std::string_view> split(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  for (;;) {
-    const std::size_t end = text.find(separator);
-    if (end != 0 && !text.empty()) parts.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) return parts;
-    text.remove_prefix(end + 1);
-  }
 }
 
 std::optional<std::int64_t> integer_of(std::string_view text, int base = 10) {
@@ -83,7 +74,7 @@ Result<std::string> boolean(const std::string& word) {
 }
 
 Result<std::string> words_of(const Directive& directive, Words words) {
-  const std::vector<std::string_view> permitted = split(directive.words, ' ');
+  const std::vector<std::string_view> permitted = split(directive.words);
   std::string list;
   for (const std::string_view word : permitted) {
     if (!list.empty()) list += ", ";
@@ -150,7 +141,7 @@ Result<std::string> save(Words words) {
 Result<std::string> output_limits(Words words, std::string_view before) {
   if (words.size() % 4 != 0) return wrong("Wrong number of arguments in buffer limit configuration.");
   std::array<std::string, 3> limits;
-  const std::vector<std::string_view> old = split(before, ' ');
+  const std::vector<std::string_view> old = split(before);
   for (std::size_t i = 0; i < limits.size() && old.size() == 12; ++i) {
     limits[i] = std::string(old[4 * i + 1]) + " " + std::string(old[4 * i + 2]) + " " + std::string(old[4 * i + 3]);
   }
@@ -244,7 +235,7 @@ Result<std::string> members(Words words) {
   std::vector<std::int64_t> nodes;
   std::vector<std::string> addresses;
   const std::string text = joined(words, ",");
-  for (const std::string_view member : split(text, ',')) {
+  for (const std::string_view member : split(text, ",")) {
     const std::size_t equals = member.find('=');
     if (equals == std::string_view::npos) return bad(member, "has no '='");
     if (nodes.size() == kMembersMax) return bad(member, "exceeds the limit of 1000 members");
@@ -295,7 +286,7 @@ Result<std::string> plain_text(const Directive& directive, const std::string& wo
     });
   };
   if (directive.name == "redis-version") {
-    const bool three_numbers = std::ranges::count(word, '.') == 2 && split(word, '.').size() == 3 &&
+    const bool three_numbers = std::ranges::count(word, '.') == 2 && split(word, ".").size() == 3 &&
                                word.find_first_not_of("0123456789.") == std::string::npos;
     if (!three_numbers || word.size() > 16) return wrong("argument must be a version such as 7.4.0");
   }

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "server/commands/acl.h"
 #include "server/replica/state/password_hash.h"
 
@@ -17,26 +18,12 @@ constexpr std::string_view kUnknownCommand = "Unknown command or category name i
 constexpr std::size_t kErrorsMax = std::size_t{16}
                                    << 10;  // bytes of messages after which the rest of a file is not read
 
-// Removes the next word and the space after it from `text`, and returns the word.
-std::string_view take_word(std::string_view& text) {
-  const std::string_view word = text.substr(0, text.find(' '));
-  text.remove_prefix(std::min(text.size(), word.size() + 1));
-  return word;
-}
-
-std::string_view trimmed(std::string_view line) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  const std::size_t begin = line.find_first_not_of(kSpace);
-  return begin == std::string_view::npos ? line.substr(0, 0)
-                                         : line.substr(begin, line.find_last_not_of(kSpace) - begin + 1);
-}
-
 }  // namespace
 
 std::string hashed_rules(std::string_view rules) {
   std::string result;
   while (!rules.empty()) {
-    const std::string_view rule = trimmed(take_word(rules));
+    const std::string_view rule = trim(take_until(rules, " "));
     if (!rule.empty()) result += (result.empty() ? "" : " ") + hashed_rule(rule);
   }
   return result;
@@ -44,7 +31,7 @@ std::string hashed_rules(std::string_view rules) {
 
 std::vector<AclProblem> check_acl_rules(std::string_view rules) {
   std::vector<std::string_view> words;
-  while (!rules.empty()) words.push_back(take_word(rules));
+  while (!rules.empty()) words.push_back(take_until(rules, " "));
   const Result<std::vector<std::string>> joined = commands::join_selectors(words);
   if (!joined) return {{{}, "Unmatched parenthesis in selector definition"}};
   std::vector<AclProblem> problems;
@@ -77,11 +64,11 @@ Result<std::vector<AclLine>> parse_acl_file(std::string_view text, const std::st
   for (std::size_t number = 1; !text.empty() && errors.size() < kErrorsMax; ++number) {
     const std::string_view whole = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), whole.size() + 1));
-    std::string_view line = trimmed(whole);
+    std::string_view line = trim(whole);
     if (line.empty() || line.front() == '#') continue;
     const std::string place = path + ":" + std::to_string(number);
-    const bool is_user = take_word(line) == "user";
-    const std::string_view name = trimmed(take_word(line));
+    const bool is_user = take_until(line, " ") == "user";
+    const std::string_view name = trim(take_until(line, " "));
     if (!is_user || name.empty()) {
       errors += place + " should start with user keyword followed by the username. ";
     } else if (!names.insert(name).second) {
