@@ -1,5 +1,6 @@
 """MIGRATE to a real redis-server 7.0 and to another cluster: what arrives, what goes, and who is served meanwhile."""
 
+import random
 import socket
 import sys
 import threading
@@ -184,6 +185,34 @@ class Migrate(BesideRedis):
             threading.Thread(target=lambda: (target.take(b"RESTORE"), target.connection.close())).start()
             self.answers("IOERR error or timeout reading to target instance", self.migrate(key="k", port=target.port))
         self.assertEqual(b"v", self.source.ask("GET", "k"))
+
+    def test_a_target_that_stops_reading_or_hangs_up_in_a_long_request(self):
+        self.source.ask("SET", "k", random.Random(1).randbytes(30 << 20))
+        with Target() as target:
+            self.answers("IOERR error or timeout writing to target instance",
+                         self.migrate(key="k", port=target.port, timeout=500))
+        with Target() as target:
+            threading.Thread(target=lambda: (target.take(b"RESTORE"), target.connection.close())).start()
+            self.answers("IOERR error or timeout writing to target instance", self.migrate(key="k", port=target.port))
+        self.source.ask("SET", "short", "v")
+        for key in "short", "k":  # the long request finds a kept connection
+            self.answers("OK", self.migrate("COPY", key=key, timeout=20_000))
+        self.assertTrue(self.source.ask("GET", "k") == self.target.ask("GET", "k"))
+
+    def test_a_request_that_a_kept_connection_leaves_unanswered_is_sent_once_more(self):
+        self.source.ask("MSET", "a", "1", "b", "2")
+        with Target() as target:
+            self.source.send("MIGRATE", HOST, target.port, "a", 0, 5000)
+            target.take(b"RESTORE")
+            target.connection.sendall(b"+OK\r\n+OK\r\n")
+            self.answers("OK", self.source.read())
+            self.source.send("MIGRATE", HOST, target.port, "b", 0, 5000)
+            self.assertTrue(target.connection.recv(1))
+            target.connection.close()
+            self.assertIn(b"\r\nb\r\n", target.take(b"\r\nb\r\n"))
+            target.connection.sendall(b"+OK\r\n+OK\r\n")
+            self.answers("OK", self.source.read())
+        self.assertEqual(0, self.source.ask("DBSIZE"))
 
     def test_what_was_acknowledged_before_the_end_is_gone(self):
         self.source.ask("MSET", "a", "1", "b", "2")

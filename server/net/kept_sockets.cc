@@ -12,45 +12,40 @@ constexpr std::size_t kMax = 64;
 
 }  // namespace
 
-void KeptSockets::keep(std::string name, KeptSocket socket) {
+void KeptSockets::keep(std::string name, std::unique_ptr<PolledSocket> socket) {
   if (kept_.size() == kMax) kept_.pop_front();
   Kept& kept = kept_.emplace_back();
   kept.owner = this;
   kept.name = std::move(name);
-  kept.socket = std::move(socket.socket);
-  kept.codec = std::move(socket.codec);
-  kept.socket->handle.data = &kept;
-  uv_read_start(
-      &kept.socket->stream,
-      [](uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
-        auto* self = static_cast<Kept*>(handle->data);
-        *buffer = self == nullptr ? uv_buf_init(nullptr, 0) : uv_buf_init(&self->unasked, 1);
-      },
-      [](uv_stream_t* stream, ssize_t size, const uv_buf_t*) {
-        auto* self = static_cast<Kept*>(stream->data);
-        if (self != nullptr && size != 0) self->owner->drop(*self);
-      });
+  kept.socket = std::move(socket);
+  kept.socket->set_owner(kept);
+  kept.socket->read(true);
   kept.timer = make_handle<uv_timer_t>(&kept, [this](uv_timer_t* timer) { return uv_timer_init(loop_, timer); });
-  uv_timer_start(
-      kept.timer.get(),
-      [](uv_timer_t* timer) {
-        if (auto* self = static_cast<Kept*>(timer->data)) self->owner->drop(*self);
-      },
-      idle_ms_, 0);
+  kept.drop_after(idle_ms_);
 }
 
-KeptSocket KeptSockets::take(const std::string& name) {
+std::unique_ptr<PolledSocket> KeptSockets::take(const std::string& name) {
   const auto newest = std::find_if(kept_.rbegin(), kept_.rend(), [&](const Kept& kept) { return kept.name == name; });
   if (newest == kept_.rend()) return {};
-  KeptSocket taken{std::move(newest->socket), std::move(newest->codec)};
-  uv_read_stop(&taken.socket->stream);
-  taken.socket->handle.data = nullptr;
+  std::unique_ptr<PolledSocket> taken = std::move(newest->socket);
   kept_.erase(std::prev(newest.base()));
   return taken;
 }
 
-void KeptSockets::drop(const Kept& which) {
-  kept_.remove_if([&](const Kept& kept) { return &kept == &which; });
+// A socket must not be destroyed in its own callback.
+void KeptSockets::Kept::give_up() {
+  name.clear();
+  drop_after(0);
+}
+
+void KeptSockets::Kept::drop_after(std::uint64_t delay_ms) {
+  uv_timer_start(
+      timer.get(),
+      [](uv_timer_t* expired) {
+        const auto* const self = static_cast<Kept*>(expired->data);
+        if (self != nullptr) self->owner->kept_.remove_if([self](const Kept& kept) { return &kept == self; });
+      },
+      delay_ms, 0);
 }
 
 }  // namespace redraft::net

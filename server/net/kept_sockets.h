@@ -4,20 +4,14 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <memory>
 #include <string>
 
 #include "server/net/handle.h"
-#include "server/net/tls/codec.h"
+#include "server/net/polled_socket.h"
 
 namespace redraft::net {
-
-struct KeptSocket {
-  UniqueStream socket = {};
-  std::unique_ptr<tls::Codec> codec = {};  // if it is encrypted
-};
 
 // Connections to other servers that may soon be of use again, as MIGRATE keeps them in Redis: for ten seconds, at most
 // 64 of them. One that the other side closes, or says something on unasked, is gone at once. Lives on a loop's thread.
@@ -30,21 +24,24 @@ class KeptSockets {
   KeptSockets& operator=(const KeptSockets&) = delete;
 
   // A connected socket on which nothing is outstanding. `name` says where it leads, and as whom.
-  void keep(std::string name, KeptSocket socket);
-  // The one that was kept last under that name, no longer read; null if there is none.
-  [[nodiscard]] KeptSocket take(const std::string& name);
+  void keep(std::string name, std::unique_ptr<PolledSocket> socket);
+  // The one that was kept last under that name; null if there is none.
+  [[nodiscard]] std::unique_ptr<PolledSocket> take(const std::string& name);
   [[nodiscard]] std::size_t count() const { return kept_.size(); }
 
  private:
-  struct Kept {
+  struct Kept final : multiplex::ByteStream::Owner {
+    void on_data(std::string_view /*bytes*/) override { give_up(); }
+    void on_end(multiplex::End /*end*/) override { give_up(); }
+    void on_written() override {}
+    void give_up();
+    void drop_after(std::uint64_t delay_ms);
+
     KeptSockets* owner = nullptr;
-    std::string name = {};
-    UniqueStream socket = {};
-    std::unique_ptr<tls::Codec> codec = {};
-    UniqueHandle<uv_timer_t> timer = {};
-    char unasked = 0;
+    std::string name;  // empty once the socket is of no use
+    std::unique_ptr<PolledSocket> socket;
+    UniqueHandle<uv_timer_t> timer;
   };
-  void drop(const Kept& which);
 
   uv_loop_t* loop_;
   std::uint64_t idle_ms_;

@@ -108,6 +108,11 @@ std::string PolledSocket::tls_error() const {
   return codec_ != nullptr ? codec_->error() : std::string();
 }
 
+bool PolledSocket::write_failed() const {
+  const std::lock_guard lock(mutex_);
+  return write_failed_;
+}
+
 void PolledSocket::end_if_untrusted(const tls::Context& context) {
   const std::lock_guard lock(mutex_);
   if (codec_ == nullptr || write_failed_ || codec_->is_trusted_by(context)) return;

@@ -62,8 +62,8 @@ class SocketGroup {
 // Takes a socket from libuv. The result is not valid if the process has no file descriptor left.
 [[nodiscard]] UniqueFd take_descriptor(UniqueStream socket);
 
-// A connected socket of the proxy port or of a link, with or without TLS. libuv only polls it. The class does its own
-// writing, so that the heartbeat thread can continue a write while the event loop is busy.
+// A connected socket of the proxy port, a link or MIGRATE, with or without TLS. libuv only polls it. The class does its
+// own writing, so that the heartbeat thread can continue a write while the event loop is busy.
 class PolledSocket final : public multiplex::Socket {
  public:
   PolledSocket(SocketGroup& group, uv_loop_t* loop, UniqueFd fd, std::unique_ptr<tls::Codec> codec);
@@ -81,6 +81,8 @@ class PolledSocket final : public multiplex::Socket {
   [[nodiscard]] bool peer_gave_up() const override;
   [[nodiscard]] bool in_handshake() const override { return in_handshake_; }
   [[nodiscard]] std::string tls_error() const override;
+  // Returns true if bytes have been discarded instead of sent.
+  [[nodiscard]] bool write_failed() const;
   // Breaks the connection if no CA of `context` has signed the certificate of the other end.
   void end_if_untrusted(const tls::Context& context);
 

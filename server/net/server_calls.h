@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "server/net/kept_sockets.h"
 #include "server/replica/server_call.h"
@@ -38,6 +39,7 @@ class ServerCalls {
   uv_loop_t* loop_;
   Certificates certificates_;
   Done done_;
+  std::optional<SocketGroup> group_;  // made for the first call, because its buffers are large
   KeptSockets sockets_;
   std::map<std::uint64_t, std::unique_ptr<Call>> calls_;
 };
