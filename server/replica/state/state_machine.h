@@ -163,8 +163,12 @@ class StateMachine {
   [[nodiscard]] bool execute_if_short(const Applied& read, resp::Writer& reply, Ran& ran);
   void execute_for_client(commands::Context& context, commands::CommandId id, Ran& ran);
   void run_on_any_node(const commands::Command& command, Arguments arguments, resp::Writer& reply);
+  struct TransactionPlan;
+  [[nodiscard]] TransactionPlan plan_transaction(const commands::Context& context, std::uint32_t db, bool lacks_memory);
   bool run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory);
-  [[nodiscard]] std::string rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory);
+  bool run_with_undo_log(commands::Context& context, TransactionPlan& plan);
+  bool run_after_rehearsal(commands::Context& context, TransactionPlan& plan);
+  bool run_in_order(commands::Context& context, TransactionPlan& plan);
   void run_queued(commands::Context& context, const commands::Command& command, Arguments arguments,
                   std::uint64_t bytes_max);
   void publish(commands::Context& context, const commands::Command& command, Arguments arguments);

@@ -113,6 +113,33 @@ MemoryUse memory_use_of(std::string_view queued, store::Breather& breather) {
   return use;
 }
 
+struct QueuedCommands {
+  std::size_t count = 0;
+  bool has_script = false;
+  bool has_local = false;
+  bool may_be_ended = false;  // a limit or a refusal may end the transaction after it has had an effect
+};
+// `is_bounded` says whether the replies have a limit.
+QueuedCommands survey_queued(const commands::Context& context, bool is_bounded, store::Breather& breather,
+                             std::vector<std::string_view>& arguments) {
+  QueuedCommands queued;
+  CommandReader reader(context.arguments[2]);
+  store::Steps steps(breather);
+  bool follows_effect = false;
+  for (CommandHeader header; reader.next(header, arguments); ++queued.count, steps.step()) {
+    const Command* const command = commands::find_command(header.id);
+    ensure(command != nullptr, "a queued command is in the table of every node that applies it");
+    queued.has_script = queued.has_script || commands::is_script_call(header.id);
+    queued.has_local = queued.has_local || command->where == commands::Where::kLocal;
+    queued.may_be_ended = queued.may_be_ended || queued.has_script ||
+                          (commands::may_refuse(*command) && commands::undoes_refusals(context)) ||
+                          (is_bounded && follows_effect && commands::may_return_values(*command, arguments));
+    follows_effect = follows_effect || has_effect(*command);
+  }
+  ensure(!reader.malformed(), "an entry's queued commands are well-formed");
+  return queued;
+}
+
 void for_each_watched(std::string_view seen, store::Breather& breather, auto visit) {
   CommandReader reader(seen);
   std::vector<std::string_view> key;
@@ -127,6 +154,30 @@ void for_each_watched(std::string_view seen, store::Breather& breather, auto vis
 }
 
 }  // namespace
+
+struct StateMachine::TransactionPlan {
+  enum class Way : std::uint8_t {
+    kDirectly,        // nothing can end it halfway, or it must not be undone, or its caller can undo it
+    kWithUndoLog,     // it is undone if a limit or a refusal ends it
+    kAfterRehearsal,  // it has commands that cannot be undone, so a dry run without them decides whether it runs
+  };
+
+  // What happens if a queued command lacks memory. Redis never refuses a command for that once EXEC has begun, so the
+  // others should not run without it.
+  enum class OnShortage : std::uint8_t {
+    kNothing,  // the replies are not measured
+    kDiscard,  // no command has had an effect, so the transaction is discarded even without an undo log
+    kUndo,     // the transaction is undone if it has an undo log, and otherwise only that command fails
+  };
+
+  Way way = Way::kDirectly;
+  OnShortage on_shortage = OnShortage::kNothing;
+  std::uint32_t db = 0;          // where the first command runs
+  bool lacks_memory = false;     // scripts are to act as if memory were full
+  std::size_t count = 0;         // known in advance, because inserting the array header later would move all replies
+  std::uint64_t memory_max = 0;  // for all commands together
+  std::vector<std::string_view> arguments = {};  // of one command at a time; all passes share its allocation
+};
 
 // Runs a client's command or transaction after the writes before it have overdrawn the memory budget. An open-ended
 // write evicts keys first. If none can be evicted, memory counts as full, and what Redis refuses then is refused before
@@ -250,8 +301,47 @@ void StateMachine::rehearse(UndoLog& log, const std::function<void()>& run) {
   scripts_.set_watcher(watcher);
 }
 
-// Returns the error if the transaction could not run whole, and otherwise an empty string.
-std::string StateMachine::rehearse_transaction(commands::Context& context, std::uint32_t db, bool lacks_memory) {
+StateMachine::TransactionPlan StateMachine::plan_transaction(const commands::Context& context, std::uint32_t db,
+                                                             bool lacks_memory) {
+  using OnShortage = TransactionPlan::OnShortage;
+  TransactionPlan plan{.db = db, .lacks_memory = lacks_memory, .memory_max = transaction_memory_max(context)};
+  const bool is_bounded = plan.memory_max != commands::kNoTransientMax;
+  const QueuedCommands queued = survey_queued(context, is_bounded, breather_, plan.arguments);
+  plan.count = queued.count;
+  if (context.applying && context.has(Feature::kMachineBudget)) {
+    plan.on_shortage = permitted_ || queued.has_script ? OnShortage::kUndo : OnShortage::kDiscard;
+  }
+  // Another shard may have run its share already.
+  if (permitted_ || !needs_undo_log(context)) return plan;
+  // The link of REPLICAOF sends a batch again only if memory was lacking.
+  if (replicating_ && (!is_bounded || queued.has_script)) return plan;
+  if (queued.has_local && !replicating_ && needs_rehearsal(context, context.arguments[2])) {
+    plan.way = TransactionPlan::Way::kAfterRehearsal;
+  } else if (queued.may_be_ended || memory_budget_.has_extra_margin()) {
+    plan.way = TransactionPlan::Way::kWithUndoLog;
+  }
+  return plan;
+}
+
+// This function and the three ways return false if the transaction was discarded or undone.
+bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
+  TransactionPlan plan = plan_transaction(context, db, lacks_memory);
+  switch (plan.way) {
+    case TransactionPlan::Way::kWithUndoLog:
+      return run_with_undo_log(context, plan);
+    case TransactionPlan::Way::kAfterRehearsal:
+      return run_after_rehearsal(context, plan);
+    case TransactionPlan::Way::kDirectly:
+      break;
+  }
+  return run_in_order(context, plan);
+}
+
+bool StateMachine::run_with_undo_log(commands::Context& context, TransactionPlan& plan) {
+  return run_undoably(context, true, [&](commands::Context& inner) { run_in_order(inner, plan); });
+}
+
+bool StateMachine::run_after_rehearsal(commands::Context& context, TransactionPlan& plan) {
   UndoLog log(*store_, context.surroundings);
   UnreadReply reply(context.reply.protocol());
   commands::Context inner = nested_context(context, log, reply.writer);
@@ -261,55 +351,33 @@ std::string StateMachine::rehearse_transaction(commands::Context& context, std::
   const bool spans_shards = context.sees_all_shards || shard_entries_.defers_waiters();
   log.begin(inner, spans_shards ? UndoLog::Mode::kRehearsal : UndoLog::Mode::kOneShardRehearsal);
   const Random random = context.random;
-  rehearse(log, [&] { run_queued_commands(inner, db, lacks_memory); });
+  rehearse(log, [&] { run_in_order(inner, plan); });
   context.random = random;
-  return log.script_error(true);
+  if (const std::string error = log.script_error(true); !error.empty()) {
+    context.reply.error(error);
+    return false;
+  }
+  // After HELLO, the replies have another size on the client's node.
+  plan.memory_max = commands::kNoTransientMax;
+  plan.on_shortage = TransactionPlan::OnShortage::kNothing;
+  return run_in_order(context, plan);
 }
 
-// Returns false if the transaction was undone.
-bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t db, bool lacks_memory) {
-  CommandReader reader(context.arguments[2]);
-  CommandHeader header;
-  std::vector<std::string_view> arguments;
-  // Count the commands first, because inserting the array header afterwards would have to move all the replies.
-  std::size_t count = 0;
-  store::Steps steps(breather_);
-  std::uint64_t memory_left = transaction_memory_max(context);
-  const bool is_bounded = memory_left != commands::kNoTransientMax;
-  bool may_be_ended = memory_budget_.has_extra_margin();
-  bool has_script = false;
-  bool has_local = false;
-  for (bool follows_effect = false; reader.next(header, arguments); ++count, steps.step()) {
-    const Command* const command = commands::find_command(header.id);
-    ensure(command != nullptr, "a queued command is in the table of every node that applies it");
-    has_script = has_script || commands::is_script_call(header.id);
-    has_local = has_local || command->where == commands::Where::kLocal;
-    may_be_ended = may_be_ended || has_script ||
-                   (commands::may_refuse(*command) && commands::undoes_refusals(context)) ||
-                   (is_bounded && follows_effect && commands::may_return_values(*command, arguments));
-    follows_effect = follows_effect || has_effect(*command);
-  }
-  ensure(!reader.malformed(), "an entry's queued commands are well-formed");
-  // Another shard may have run its share already. The link of REPLICAOF sends a batch again if memory was lacking.
-  const bool may_undo = !permitted_ && (!replicating_ || (is_bounded && !has_script)) && needs_undo_log(context);
-  const bool is_rehearsed = may_undo && has_local && !replicating_ && needs_rehearsal(context, context.arguments[2]);
-  if (is_rehearsed) {
-    const std::string error = rehearse_transaction(context, db, lacks_memory);
-    if (!error.empty()) return context.reply.error(error), false;
-    memory_left = commands::kNoTransientMax;  // after HELLO, the replies have another size on the client's node
-  } else if (may_undo && may_be_ended) {
-    return run_undoably(context, true, [&](commands::Context& inner) { run_queued_commands(inner, db, lacks_memory); });
-  }
+bool StateMachine::run_in_order(commands::Context& context, TransactionPlan& plan) {
+  using OnShortage = TransactionPlan::OnShortage;
   const bool is_surrounded = shard_entries_.defers_waiters() || store_->journal() != nullptr;
-  reader = CommandReader(context.arguments[2]);
   const resp::Writer::Deferred whole = context.reply.defer();
   const std::size_t first = context.reply.size();
   const std::uint32_t first_db = context.db;
-  bool may_discard = !permitted_ && !has_script;
-  const bool checks_memory = context.applying && context.has(Feature::kMachineBudget) && !is_rehearsed;
-  context.reply.array(count);
-  scripts_.set_entry_lacks_memory(lacks_memory);
-  while (reader.next(header, arguments)) {
+  std::uint32_t db = plan.db;
+  std::uint64_t memory_left = plan.memory_max;
+  OnShortage on_shortage = plan.on_shortage;
+  context.reply.array(plan.count);
+  scripts_.set_entry_lacks_memory(plan.lacks_memory);
+  CommandReader reader(context.arguments[2]);
+  std::vector<std::string_view>& arguments = plan.arguments;
+  store::Steps steps(breather_);
+  for (CommandHeader header; reader.next(header, arguments);) {
     steps.step();
     const Command* command = commands::find_command(header.id);
     context.db = db;
@@ -338,22 +406,21 @@ bool StateMachine::run_queued_commands(commands::Context& context, std::uint32_t
     if (is_surrounded) context.surroundings.leave_command(context);
     const std::string_view reply = std::string_view(context.reply.out()).substr(offset);
     if (!rehearses_) replies_.queued_ran(context, *command, arguments, reply);
-    if (checks_memory && has_replicated_reply(context, *command)) {
-      // Redis never refuses a command for lack of memory once EXEC has begun, so the others must not run without it.
+    if (on_shortage != OnShortage::kNothing && has_replicated_reply(context, *command)) {
       const std::uint64_t bytes = context.reply.nominal_size(start);
       const std::string error(shortage_in(*command, reply, bytes > memory_left));
       if (!error.empty() && store_->journal() != nullptr) {
         context.surroundings.abort_request('-' + error);
-      } else if (!error.empty() && may_discard) {
+      } else if (!error.empty() && on_shortage == OnShortage::kDiscard) {
         context.reply.rollback(whole);
         context.reply.error("EXECABORT Transaction discarded because of: " + error);
         scripts_.set_entry_lacks_memory(false);
         context.db = first_db;
         return false;
       }
-      if (is_bounded) memory_left -= std::min(bytes, memory_left);
+      if (memory_left != commands::kNoTransientMax) memory_left -= std::min(bytes, memory_left);
     }
-    may_discard = may_discard && !has_effect(*command);
+    if (on_shortage == OnShortage::kDiscard && has_effect(*command)) on_shortage = OnShortage::kUndo;
     legacy_bound_reply(context, first, begin, start);
     if (scripts_.wants_log()) return true;  // the whole transaction will run again as a log entry
   }
