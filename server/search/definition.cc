@@ -40,7 +40,8 @@ Status check_definition_size(const Words& words, std::size_t bytes_max) {
 
 class DefinitionParser {
  public:
-  DefinitionParser(Arguments arguments, Definition& definition) : arguments_(arguments), definition_(definition) {}
+  DefinitionParser(Arguments arguments, Definition& definition, LanguageOptions language)
+      : arguments_(arguments), definition_(definition), language_options_(language) {}
 
   Status parse_create() {
     while (!accept("SCHEMA")) {
@@ -89,6 +90,7 @@ class DefinitionParser {
     } else if (is_word(word, "SCORE_FIELD")) {
       definition_.score_field = take();
     } else if (is_word(word, "LANGUAGE_FIELD")) {
+      if (language_options_ == LanguageOptions::kUnsupported) return unsupported_feature("LANGUAGE_FIELD in FT.CREATE");
       definition_.language_field = take();
     } else if (is_word(word, "LANGUAGE")) {
       Result<std::string> language = parse_language(take());
@@ -178,6 +180,7 @@ class DefinitionParser {
       } else if (is_text && accept("NOSTEM")) {
         field.no_stem = true;
       } else if (is_text && is_word(peek(), "PHONETIC") && peek(1).starts_with("dm:")) {
+        if (language_options_ == LanguageOptions::kUnsupported) return unsupported_feature("PHONETIC");
         take();
         field.phonetic = take();
         if (std::ranges::count(kPhoneticMatchers, field.phonetic) == 0) {
@@ -264,6 +267,7 @@ class DefinitionParser {
   Arguments arguments_;
   std::size_t at_ = 2;
   Definition& definition_;
+  LanguageOptions language_options_;
 };
 
 void append_counted(std::vector<std::string>& words, std::string_view name, const std::vector<std::string>& items) {
@@ -303,7 +307,7 @@ Result<Definition> check_storable(Definition definition) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   Definition again;
   again.name = definition.name;
-  if (!DefinitionParser(views, again).parse_create() || create_arguments(again) != words) {
+  if (!DefinitionParser(views, again, LanguageOptions::kSupported).parse_create() || create_arguments(again) != words) {
     return invalid_input("ERR a field has the name of an option of the field before it");
   }
   return definition;
@@ -333,19 +337,19 @@ bool Definition::has_language_options() const {
   return language_field || std::ranges::any_of(fields, [](const Field& field) { return !field.phonetic.empty(); });
 }
 
-Result<Definition> parse_create(Arguments arguments) {
+Result<Definition> parse_create(Arguments arguments, LanguageOptions language) {
   if (arguments.size() < 2) return invalid_input("No schema found");
   if (Status status = check_definition_size(arguments, kDefinitionBytesMax); !status) return status.error();
   Definition definition;
   definition.name = arguments[1];
-  if (Status status = DefinitionParser(arguments, definition).parse_create(); !status) return status.error();
+  if (Status status = DefinitionParser(arguments, definition, language).parse_create(); !status) return status.error();
   return check_storable(std::move(definition));
 }
 
-Result<Definition> apply_alter(const Definition& definition, Arguments arguments) {
+Result<Definition> apply_alter(const Definition& definition, Arguments arguments, LanguageOptions language) {
   if (Status status = check_definition_size(arguments, kDefinitionBytesMax); !status) return status.error();
   Definition altered = definition;
-  if (Status status = DefinitionParser(arguments, altered).parse_alter(); !status) return status.error();
+  if (Status status = DefinitionParser(arguments, altered, language).parse_alter(); !status) return status.error();
   return check_storable(std::move(altered));
 }
 

@@ -88,9 +88,14 @@ struct Definition {
   [[nodiscard]] bool has_language_options() const;
 };
 
+// Whether LANGUAGE_FIELD and PHONETIC are accepted (Feature::kLanguageOptions).
+enum class LanguageOptions : bool { kUnsupported, kSupported };
+
 // `arguments` are the whole command, beginning with FT.CREATE or FT.ALTER. Errors are complete error lines.
-[[nodiscard]] Result<Definition> parse_create(Arguments arguments);
-[[nodiscard]] Result<Definition> apply_alter(const Definition& definition, Arguments arguments);
+[[nodiscard]] Result<Definition> parse_create(Arguments arguments,
+                                              LanguageOptions language = LanguageOptions::kSupported);
+[[nodiscard]] Result<Definition> apply_alter(const Definition& definition, Arguments arguments,
+                                             LanguageOptions language = LanguageOptions::kSupported);
 
 // Returns the canonical FT.CREATE command, which is the stored form. `parse_create` turns it into an equal definition.
 [[nodiscard]] std::vector<std::string> create_arguments(const Definition& definition);

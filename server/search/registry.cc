@@ -248,13 +248,14 @@ Status change_registry(store::Store& store, Arguments command, Hnsw hnsw) {
 }
 
 Status check_language_options(const store::Store& store, Arguments command, bool allowed) {
-  const bool alters = is_registry_word(command[0], "FT.ALTER");
-  if (command.size() < 2 || (!alters && !is_registry_word(command[0], "FT.CREATE"))) return Done{};
+  if (allowed || command.size() < 2) return Done{};
+  const std::optional<std::string> name = resolve_index(store, command[1]);
+  if (!is_registry_word(command[0], name ? "FT.ALTER" : "FT.CREATE")) return Done{};
   Result<Definition> definition =
-      alters ? load_definition(store, resolve_index(store, command[1]).value_or("")) : parse_create(command);
-  if (alters && definition) definition = apply_alter(*definition, command);
-  if (!definition || allowed || !definition->has_language_options()) return Done{};
-  return invalid_input("ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes");
+      name ? load_definition(store, *name) : parse_create(command, LanguageOptions::kUnsupported);
+  if (name && definition) definition = apply_alter(*definition, command, LanguageOptions::kUnsupported);
+  if (!definition) return definition.error();
+  return Done{};
 }
 
 void drop_indexes(store::Store& store) {

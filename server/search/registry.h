@@ -45,7 +45,8 @@ void for_each_index(const store::Store& store,
 // Fails for a command that would delete the documents of an index with SKIPINITIALSCAN. Redis keeps the keys that have
 // not changed since such an index was created, and the store does not know which those are.
 [[nodiscard]] Status check_documents_known(const store::Store& store, std::span<const std::string_view> command);
-// Refuses an FT.CREATE or FT.ALTER with LANGUAGE_FIELD or PHONETIC, unless those are `allowed`.
+// Refuses an FT.CREATE or FT.ALTER with LANGUAGE_FIELD or PHONETIC, unless those are `allowed`. The error is the
+// first that a parser without these options meets.
 [[nodiscard]] Status check_language_options(const store::Store& store, std::span<const std::string_view> command,
                                             bool allowed);
 

@@ -89,8 +89,8 @@ std::optional<std::vector<std::string>> create_without_skip(Context& context) {
 
 // Changes the registry and replies. Returns false if the reply is an error.
 bool apply_index_change(Context& context, search::Arguments command) {
-  Status status = search::check_language_options(context.store, command, context.has(Feature::kLanguageOptions));
-  if (status) status = check_search_database(context.db, *context.command);
+  Status status = check_search_database(context.db, *context.command);
+  if (status) status = search::check_language_options(context.store, command, context.has(Feature::kLanguageOptions));
   const search::Hnsw hnsw = context.has(Feature::kHnswGraphs) ? search::Hnsw::kGraph : search::Hnsw::kExact;
   if (status) status = search::change_registry(context.store, command, hnsw);
   if (!status) {

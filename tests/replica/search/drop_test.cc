@@ -86,9 +86,7 @@ TEST(IndexOptions, ThatOlderReleasesCannotParseNeedTheFourthLevel) {
                         "FT.ALTER c SCHEMA ADD u TEXT PHONETIC dm:fr"};
   node.level = commands::kThirdLevel;
   run("FT.CREATE c SCHEMA t TEXT");
-  for (const char* change : changes) {
-    EXPECT_EQ(run(change), "-ERR LANGUAGE_FIELD and PHONETIC need feature level 4 on all nodes\r\n");
-  }
+  for (const char* change : changes) EXPECT_TRUE(run(change).ends_with(" is not supported\r\n")) << change;
   node.level = commands::kFourthLevel;
   for (const char* change : changes) EXPECT_EQ(run(change), "+OK\r\n");
 }
