@@ -1,6 +1,6 @@
 add_library(commands
   # the table and what is told about it
-  command_command.cc docs.cc key_positions.cc table.cc
+  command_command.cc docs.cc key_positions.cc table.cc table_at_level.cc
   acl.cc acl_selector.cc
   # what handlers share
   arguments.cc glob.cc keyspace.cc scan_options.cc set_options.cc string_condition.cc string_text.cc watch.cc

@@ -103,7 +103,7 @@ struct AclDatabases {
 };
 [[nodiscard]] AclVerdict check_acl(const AclUser& user, const Command& command,
                                    std::span<const std::string_view> arguments, AclDatabases databases,
-                                   store::Breather* breather = nullptr);
+                                   store::Breather* breather = nullptr, std::uint8_t level = kNewestLevel);
 // One selector permits the command and to read every key.
 [[nodiscard]] bool reads_every_key(const AclUser& user, const Command& command,
                                    std::span<const std::string_view> arguments, AclDatabases databases);

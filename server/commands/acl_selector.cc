@@ -326,9 +326,9 @@ bool key_allowed(const AclSelector& selector, const FoundKey& found, std::string
 }
 
 AclVerdict check_keys(const AclSelector& selector, const Command& command, std::span<const std::string_view> arguments,
-                      store::Steps& steps) {
+                      std::uint8_t level, store::Steps& steps) {
   if (selector.all_keys || (command.range.first == 0 && command.find_keys == nullptr)) return {};
-  for (const FoundKey& found : find_keys_with_flags(command, arguments)) {
+  for (const FoundKey& found : find_keys_with_flags(command, arguments, level)) {
     if (std::ranges::find(found.flags, "not_key") != found.flags.end()) continue;
     if (!key_allowed(selector, found, arguments[found.position], steps)) return {AclDenial::kKey, found.position};
   }
@@ -391,11 +391,12 @@ AclVerdict check_databases(const AclSelector& selector, const Command& command,
 }
 
 AclVerdict check_selector(const AclSelector& selector, const Command& command,
-                          std::span<const std::string_view> arguments, AclDatabases databases, store::Steps& steps) {
+                          std::span<const std::string_view> arguments, AclDatabases databases, std::uint8_t level,
+                          store::Steps& steps) {
   if (const AclVerdict verdict = check_databases(selector, command, arguments, databases); !verdict.ok())
     return verdict;
   if (!command_allowed(selector, command, arguments)) return {AclDenial::kCommand, 0};
-  const AclVerdict by_keys = check_keys(selector, command, arguments, steps);
+  const AclVerdict by_keys = check_keys(selector, command, arguments, level, steps);
   return by_keys.ok() ? check_channels(selector, command, arguments, steps) : by_keys;
 }
 
@@ -403,11 +404,11 @@ AclVerdict check_selector(const AclSelector& selector, const Command& command,
 
 // One selector must permit all of it. Of several refusals the one that came furthest is told.
 AclVerdict check_acl(const AclUser& user, const Command& command, std::span<const std::string_view> arguments,
-                     AclDatabases databases, store::Breather* breather) {
+                     AclDatabases databases, store::Breather* breather, std::uint8_t level) {
   store::Steps steps(breather);
   AclVerdict told{AclDenial::kDatabase, 0};
   for (const AclSelector& selector : user.selectors) {
-    const AclVerdict verdict = check_selector(selector, command, arguments, databases, steps);
+    const AclVerdict verdict = check_selector(selector, command, arguments, databases, level, steps);
     if (verdict.ok()) return verdict;
     if (verdict.denial > told.denial || (verdict.denial == told.denial && verdict.position > told.position)) {
       told = verdict;
@@ -422,7 +423,7 @@ bool reads_every_key(const AclUser& user, const Command& command, std::span<cons
   return std::ranges::any_of(user.selectors, [&](const AclSelector& selector) {
     const auto any = [](const AclSelector::KeyPattern& key) { return key.read && key.pattern == "*"; };
     return (selector.all_keys || std::ranges::any_of(selector.keys, any)) &&
-           check_selector(selector, command, arguments, databases, steps).ok();
+           check_selector(selector, command, arguments, databases, kNewestLevel, steps).ok();
   });
 }
 

@@ -14,6 +14,7 @@
 #include "server/commands/letter_case.h"
 #include "server/commands/modules.h"
 #include "server/commands/table.h"
+#include "server/commands/table_at_level.h"
 
 namespace redraft::commands {
 
@@ -93,18 +94,19 @@ constexpr auto kCommandHelp = std::to_array<std::string_view>({
     "    Return the keys from a full Redis command.",
     "GETKEYSANDFLAGS <full-command>",
     "    Return the keys and the access flags from a full Redis command.",
-    "HELP",
-    "    Print this help.",
 });
 
-bool is_subcommand(const Command& command) {
-  return command.name.find('|') != std::string_view::npos;
+// Returns those of `commands` that exist at the level and have this container.
+std::vector<const Command*> members_of(std::span<const Command> commands, CommandId container, std::uint8_t level) {
+  std::vector<const Command*> members;
+  for (const Command& command : commands) {
+    if (command.container == container && exists_at(command, level)) members.push_back(&command);
+  }
+  return members;
 }
 
-std::size_t count_top_level() {
-  std::size_t count = 0;
-  for (const Command& command : all_commands()) count += is_subcommand(command) ? 0 : 1;
-  return count;
+std::vector<const Command*> top_level_commands(std::uint8_t level) {
+  return members_of(all_commands(), CommandId::kNone, level);
 }
 
 template <class Names>
@@ -181,33 +183,32 @@ void write_key_spec(const KeySpec& spec, resp::Writer& reply) {
   }
 }
 
-void write_info(const Command* command, resp::Writer& reply) {
-  if (command == nullptr) return reply.null();
-  const CommandDocs& docs = docs_of(*command);
+void write_info(const Command* found, std::uint8_t level, resp::Writer& reply) {
+  if (found == nullptr) return reply.null();
+  const auto [command, docs] = describe_at(*found, level);
   reply.array(10);
-  reply.bulk(command->name);
-  reply.integer(command->arity);
-  write_names(command->flags, kFlagNames, "", reply);
-  reply.integer(command->range.first);
-  reply.integer(command->range.last);
-  reply.integer(command->range.step);
-  write_names(command->categories, kCategoryNames, "@", reply);
+  reply.bulk(command.name);
+  reply.integer(command.arity);
+  write_names(command.flags, kFlagNames, "", reply);
+  reply.integer(command.range.first);
+  reply.integer(command.range.last);
+  reply.integer(command.range.step);
+  write_names(command.categories, kCategoryNames, "@", reply);
   const std::vector<std::string_view> tips = split(docs.tips);
   reply.set(tips.size());
   for (const std::string_view tip : tips) reply.bulk(tip);
   const std::vector<KeySpec> specs = read_key_specs(docs.keys);
   reply.set(specs.size());
   for (const KeySpec& spec : specs) write_key_spec(spec, reply);
-  const auto children = subcommands(*command);
+  const auto children = members_of(subcommands(*found), command.id, level);
   children.empty() ? reply.set(0) : reply.array(children.size());
-  for (const Command& child : children) write_info(&child, reply);
+  for (const Command* child : children) write_info(child, level, reply);
 }
 
-void write_all_info(resp::Writer& reply) {
-  reply.array(count_top_level());
-  for (const Command& command : all_commands()) {
-    if (!is_subcommand(command)) write_info(&command, reply);
-  }
+void write_all_info(std::uint8_t level, resp::Writer& reply) {
+  const std::vector<const Command*> commands = top_level_commands(level);
+  reply.array(commands.size());
+  for (const Command* command : commands) write_info(command, level, reply);
 }
 
 void write_arguments(std::string_view notation, resp::Writer& reply);
@@ -262,9 +263,9 @@ void write_arguments(std::string_view notation, resp::Writer& reply) {
 }
 
 // The name, then the documentation as a map.
-void write_docs(const Command& command, resp::Writer& reply) {
-  const CommandDocs& docs = docs_of(command);
-  const auto children = subcommands(command);
+void write_docs(const Command& command, std::uint8_t level, resp::Writer& reply) {
+  const CommandDocs docs = describe_at(command, level).docs;
+  const auto children = members_of(subcommands(command), command.id, level);
   const bool deprecated = !docs.deprecated.empty();
   std::size_t fields = 3;  // summary, since, group
   for (const bool present : {!docs.complexity.empty(), deprecated || docs.system, deprecated, deprecated,
@@ -313,31 +314,30 @@ void write_docs(const Command& command, resp::Writer& reply) {
   if (!children.empty()) {
     reply.bulk("subcommands");
     reply.map(children.size());
-    for (const Command& child : children) write_docs(child, reply);
+    for (const Command* child : children) write_docs(*child, level, reply);
   }
 }
 
-void answer_docs(Arguments names, resp::Writer& reply, store::Steps& steps) {
+void answer_docs(Arguments names, std::uint8_t level, resp::Writer& reply, store::Steps& steps) {
   if (names.empty()) {
-    reply.map(count_top_level());
-    for (const Command& command : all_commands()) {
-      if (!is_subcommand(command)) write_docs(command, reply);
-    }
+    const std::vector<const Command*> commands = top_level_commands(level);
+    reply.map(commands.size());
+    for (const Command* command : commands) write_docs(*command, level, reply);
     return;
   }
   const auto deferred = reply.defer();
   std::size_t found = 0;
   for (const std::string_view name : names) {
     steps.step();
-    const Command* command = find_command_named(name);
+    const Command* command = if_exists_at(find_command_named(name), level);
     if (command == nullptr) continue;
-    write_docs(*command, reply);
+    write_docs(*command, level, reply);
     ++found;
   }
   reply.end_map(deferred, found);
 }
 
-void answer_list(Arguments options, resp::Writer& reply, store::Steps& steps) {
+void answer_list(Arguments options, std::uint8_t level, resp::Writer& reply, store::Steps& steps) {
   const bool filtered = !options.empty();
   const bool well_formed = options.size() == 3 && equals_ignoring_case(options[0], "filterby");
   const bool by_module = well_formed && equals_ignoring_case(options[1], "module");
@@ -357,6 +357,7 @@ void answer_list(Arguments options, resp::Writer& reply, store::Steps& steps) {
   const auto deferred = reply.defer();
   std::size_t found = 0;
   for (const Command& command : all_commands()) {
+    if (!exists_at(command, level)) continue;
     if ((by_category || by_module) && (command.categories & category) == 0) continue;
     if (by_pattern && !glob_matches(options[2], command.name, steps, true)) continue;
     reply.bulk(command.name);
@@ -392,10 +393,11 @@ bool follow_key_specs(std::span<const KeySpec> specs, Arguments arguments, std::
 }
 
 // SET reads the key too when GET is among its options, or a value to compare with: who may not read could guess it.
-std::vector<std::string_view> flags_of_set(Arguments arguments) {
+std::vector<std::string_view> flags_of_set(Arguments arguments, std::uint8_t level) {
   for (const std::string_view argument : arguments.subspan(3)) {
     for (const std::string_view reading : {"get", "ifeq", "ifne", "ifdeq", "ifdne"}) {
-      if (equals_ignoring_case(argument, reading)) return {"RW", "access", "update"};
+      const bool is_option = reading == "get" || has(Feature::kSetConditions, level);
+      if (is_option && equals_ignoring_case(argument, reading)) return {"RW", "access", "update"};
     }
   }
   return {"OW", "update"};
@@ -437,15 +439,15 @@ bool never_returns_value(const Command& command, Arguments arguments) {
 }
 
 void answer_getkeys(Arguments arguments, bool with_flags, std::uint8_t level, resp::Writer& reply) {
-  const Command* command = find_command(arguments);
+  const Command* command = if_exists_at(find_command(arguments), level);
   if (command == nullptr) return reply.error("ERR Invalid command specified");
   if (has(Feature::kRedis8Introspection, level) ? !has_real_keys(*command) : docs_of(*command).keys.empty()) {
     return reply.error("ERR The command has no key arguments");
   }
-  if (!arity_fits(*command, arguments.size())) {
+  if (!arity_fits_at(*command, arguments.size(), level)) {
     return reply.error("ERR Invalid number of arguments specified for command");
   }
-  std::vector<FoundKey> keys = find_keys_with_flags(*command, arguments);
+  std::vector<FoundKey> keys = find_keys_with_flags(*command, arguments, level);
   if (keys.empty()) {
     if (command->is(kNoMandatoryKeys)) return reply.array(0);
     return reply.error("ERR Invalid arguments specified for command");
@@ -462,12 +464,15 @@ void answer_getkeys(Arguments arguments, bool with_flags, std::uint8_t level, re
 
 }  // namespace
 
-std::vector<FoundKey> find_keys_with_flags(const Command& command, Arguments arguments) {
-  const std::vector<KeySpec> specs = read_key_specs(docs_of(command).keys);
-  if (command.id == CommandId::kSet) return {{1, flags_of_set(arguments)}};
+std::vector<FoundKey> find_keys_with_flags(const Command& command, Arguments arguments, std::uint8_t level) {
+  const std::vector<KeySpec> specs =
+      read_key_specs(level >= kNewestLevel ? docs_of(command).keys : describe_at(command, level).docs.keys);
+  if (command.id == CommandId::kSet) return {{1, flags_of_set(arguments, level)}};
   if (command.id == CommandId::kDelex) return {{1, flags_of_delex(arguments)}};
-  if (command.id == CommandId::kBitfield) return {{1, flags_of_bitfield(arguments)}};
-  if (command.id == CommandId::kPfmerge && arguments.size() == 2) return {{1, specs.front().flags}};  // no source keys
+  if (command.id == CommandId::kBitfield && level > kFirstLevel) return {{1, flags_of_bitfield(arguments)}};
+  if (command.id == CommandId::kPfmerge && arguments.size() == 2 && has(Feature::kPfmergeKeyAcl, level)) {
+    return {{1, specs.front().flags}};  // no source keys
+  }
   std::vector<FoundKey> keys;
   if (follow_key_specs(specs, arguments, keys)) return keys;
   keys.clear();
@@ -494,29 +499,27 @@ void answer_command_command(const Command& command, std::span<const std::string_
   store::Steps steps(breather);
   switch (command.id) {
     case CommandId::kCommandCount:
-      return reply.integer(static_cast<std::int64_t>(count_top_level()));
+      return reply.integer(std::ssize(top_level_commands(level)));
     case CommandId::kCommandDocs:
-      return answer_docs(arguments.subspan(2), reply, steps);
+      return answer_docs(arguments.subspan(2), level, reply, steps);
     case CommandId::kCommandGetkeys:
       return answer_getkeys(arguments.subspan(2), false, level, reply);
     case CommandId::kCommandGetkeysandflags:
       return answer_getkeys(arguments.subspan(2), true, level, reply);
     case CommandId::kCommandHelp:
-      reply.array(kCommandHelp.size());
-      for (const std::string_view line : kCommandHelp) reply.simple(line);
-      return;
+      return answer_help(kCommandHelp, level, reply);
     case CommandId::kCommandInfo:
-      if (arguments.size() == 2) return write_all_info(reply);
+      if (arguments.size() == 2) return write_all_info(level, reply);
       reply.array(arguments.size() - 2);
       for (const std::string_view name : arguments.subspan(2)) {
         steps.step();
-        write_info(find_command_named(name), reply);
+        write_info(if_exists_at(find_command_named(name), level), level, reply);
       }
       return;
     case CommandId::kCommandList:
-      return answer_list(arguments.subspan(2), reply, steps);
+      return answer_list(arguments.subspan(2), level, reply, steps);
     default:
-      return write_all_info(reply);
+      return write_all_info(level, reply);
   }
 }
 

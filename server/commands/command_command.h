@@ -20,7 +20,8 @@ struct FoundKey {
   std::vector<std::string_view> flags;
 };
 [[nodiscard]] std::vector<FoundKey> find_keys_with_flags(const Command& command,
-                                                         std::span<const std::string_view> arguments);
+                                                         std::span<const std::string_view> arguments,
+                                                         std::uint8_t level = kNewestLevel);
 
 // The ACL categories in Redis's order.
 [[nodiscard]] std::span<const std::pair<Category, std::string_view>> category_names();
@@ -29,7 +30,7 @@ struct FoundKey {
 [[nodiscard]] bool is_command_command(const Command& command);
 
 // Answers COMMAND, COMMAND COUNT|DOCS|GETKEYS|GETKEYSANDFLAGS|HELP|INFO|LIST (redis.io/commands/command): one reply,
-// from the table alone, on any node. `arguments` fit the arity of `command`, the line that find_command gave.
+// from the table as of `level`, on any node. `arguments` fit the arity of `command`, the line that find_command gave.
 void answer_command_command(const Command& command, std::span<const std::string_view> arguments, resp::Writer& reply,
                             store::Breather& breather, std::uint8_t level = kNewestLevel);
 

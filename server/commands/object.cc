@@ -9,6 +9,7 @@
 #include "server/commands/memory/memory_claims.h"
 #include "server/commands/refusal.h"
 #include "server/commands/table/monitoring.h"
+#include "server/commands/table_at_level.h"
 
 namespace redraft::commands {
 
@@ -28,8 +29,6 @@ constexpr auto kObjectHelp = std::to_array<std::string_view>({
     "REFCOUNT <key>",
     "    Return the number of references of the value associated with the specified",
     "    <key>.",
-    "HELP",
-    "    Print this help.",
 });
 
 constexpr auto kMemoryHelp = std::to_array<std::string_view>({
@@ -45,24 +44,16 @@ constexpr auto kMemoryHelp = std::to_array<std::string_view>({
     "USAGE <key> [SAMPLES <count>]",
     "    Return memory in bytes used by <key> and its value. Nested values are",
     "    sampled up to <count> times (default: 5, 0 means sample all).",
-    "HELP",
-    "    Print this help.",
 });
-
-template <std::size_t kCount>
-void answer_help(Context& context, const std::array<std::string_view, kCount>& lines) {
-  context.reply.array(lines.size());
-  for (const std::string_view line : lines) context.reply.simple(line);
-}
 
 }  // namespace
 
 void object_help(Context& context) {
-  answer_help(context, kObjectHelp);
+  answer_help(kObjectHelp, context.level, context.reply);
 }
 
 void memory_help(Context& context) {
-  answer_help(context, kMemoryHelp);
+  answer_help(kMemoryHelp, context.level, context.reply);
 }
 
 namespace {

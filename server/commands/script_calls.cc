@@ -17,6 +17,7 @@
 #include "server/commands/renamed_commands.h"
 #include "server/commands/script_inputs.h"
 #include "server/commands/shards/shard_access.h"
+#include "server/commands/table_at_level.h"
 #include "server/search/registry.h"
 #include "server/store/breather.h"
 #include "server/store/store.h"
@@ -170,12 +171,12 @@ Called ScriptCalls::measure(Called called, std::string_view reply) {
 const Command* ScriptCalls::find(std::span<const std::string_view>& arguments) {
   const Command* const command =
       renamed_ == nullptr ? find_command(arguments) : find_renamed_command(*renamed_, arguments, renamed_arguments_);
-  return command != nullptr && command->level <= context_.level ? command : nullptr;
+  return if_exists_at(command, context_.level);
 }
 
 // Whether it may run; kReplied stands for yes.
 Called ScriptCalls::check(const Command& command, std::span<const std::string_view> arguments) {
-  if (!arity_fits(command, arguments.size()) || command.is_container) {
+  if (!arity_fits_at(command, arguments.size(), context_.level) || command.is_container) {
     return refuse("Wrong number of args calling Redis command from script");
   }
   if (is_forbidden_in_scripts(context_, command)) {
@@ -373,7 +374,7 @@ Called ScriptCalls::select(std::string_view number, resp::Writer& reply) {
 
 bool ScriptCalls::may_call(std::span<const std::string_view> arguments, bool& known) {
   const Command* const command = find(arguments);
-  known = command != nullptr && arity_fits(*command, arguments.size());
+  known = command != nullptr && arity_fits_at(*command, arguments.size(), context_.level);
   return known && context_.surroundings.refusal(context_.user, db_, *command, arguments).empty();
 }
 

@@ -10,6 +10,7 @@
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/streams.h"
+#include "server/commands/table_at_level.h"
 
 // XGROUP and XACK (redis.io/commands/?group=stream).
 
@@ -37,8 +38,6 @@ constexpr auto kHelp = std::to_array<std::string_view>({
     "    Remove the specified group.",
     "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
     "    Set the current group ID and entries_read counter.",
-    "HELP",
-    "    Print this help.",
 });
 
 struct GroupOptions {
@@ -102,8 +101,7 @@ void limit_entries_read(Context& context, const Stream& stream, ConsumerGroup& g
 }  // namespace
 
 void xgroup_help(Context& context) {
-  context.reply.array(kHelp.size());
-  for (const std::string_view line : kHelp) context.reply.simple(line);
+  answer_help(kHelp, context.level, context.reply);
 }
 
 void xgroup_create(Context& context) {

@@ -11,6 +11,7 @@
 #include "server/commands/streams.h"
 #include "server/commands/streams_kit.h"
 #include "server/commands/table/streams.h"
+#include "server/commands/table_at_level.h"
 
 // XINFO (redis.io/commands/xinfo-stream).
 
@@ -31,8 +32,6 @@ constexpr auto kInfoHelp = std::to_array<std::string_view>({
     "    Show the stream consumer groups.",
     "STREAM <key> [FULL [COUNT <count>]",
     "    Show information about the stream.",
-    "HELP",
-    "    Print this help.",
 });
 
 // The stream at argument 2; nullptr when an error was answered.
@@ -217,8 +216,7 @@ bool full_count(Context& context, std::optional<std::uint64_t>& count) {
 }  // namespace
 
 void xinfo_help(Context& context) {
-  context.reply.array(kInfoHelp.size());
-  for (const std::string_view line : kInfoHelp) context.reply.simple(line);
+  answer_help(kInfoHelp, context.level, context.reply);
 }
 
 // As in Redis the key is looked up before the options are read.

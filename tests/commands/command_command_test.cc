@@ -8,19 +8,21 @@
 
 #include "resp/reply_reader.h"
 #include "server/commands/table.h"
+#include "server/commands/table_at_level.h"
 
 namespace redraft::commands {
 namespace {
 
 using Protocol = resp::Writer::Protocol;
 
-std::string answer(std::vector<std::string_view> arguments, Protocol protocol = Protocol::kResp3) {
+std::string answer(std::vector<std::string_view> arguments, Protocol protocol = Protocol::kResp3,
+                   std::uint8_t level = kNewestLevel) {
   std::string out;
   resp::Writer reply(out, protocol);
   const Command* command = find_command(arguments);
   EXPECT_TRUE(command != nullptr && is_command_command(*command) && arity_fits(*command, arguments.size()));
   store::NoBreather breather;
-  answer_command_command(*command, arguments, reply, breather);
+  answer_command_command(*command, arguments, reply, breather, level);
   return out;
 }
 
@@ -202,6 +204,23 @@ TEST(CommandCommand, KeysOfACommandLine) {
     EXPECT_EQ(answer(arguments), c.keys) << c.line[0];
     arguments[1] = "getkeysandflags";
     EXPECT_EQ(answer(arguments), c.with_flags) << c.line[0];
+  }
+}
+
+TEST(CommandCommand, AnswersAsTheReleaseOfTheLevel) {
+  EXPECT_EQ(answer({"command", "count"}, Protocol::kResp3, kFirstLevel), ":242\r\n");
+  EXPECT_EQ(answer({"command", "count"}, Protocol::kResp3, kSixthLevel), ":335\r\n");
+  EXPECT_EQ(tree(answer({"command", "list"}, Protocol::kResp3, kSixthLevel)).elements.size(), 508U);
+  EXPECT_EQ(answer({"command", "info", "cluster|drain"}, Protocol::kResp3, kThirdLevel), "*1\r\n_\r\n");
+  EXPECT_TRUE(answer({"command", "docs", "save"}, Protocol::kResp3, kSixthLevel).contains("Writes a snapshot"));
+}
+
+TEST(CommandCommand, ACommandExistsFromTheLevelOfItsRecordOrALaterOne) {
+  for (const Command& command : all_commands()) {
+    EXPECT_FALSE(exists_at(command, static_cast<std::uint8_t>(command.level - 1))) << command.name;
+    if (command.where == Where::kLeader) {
+      EXPECT_TRUE(exists_at(command, command.level)) << command.name;
+    }
   }
 }
 

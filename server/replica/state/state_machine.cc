@@ -1,7 +1,6 @@
 #include "server/replica/state/state_machine.h"
 #include "server/commands/memory/transient_memory.h"
 #include "server/commands/script_inputs.h"
-#include "server/replica/state/applied_acl.h"
 
 #include <algorithm>
 #include <utility>
@@ -354,8 +353,7 @@ std::string StateMachine::refusal(std::uint32_t user, std::uint32_t db, const Co
   const commands::AclUser* known = users_.find(user);
   if (known == nullptr) return "NOPERM The user of this command was deleted";
   const commands::AclVerdict verdict =
-      verdict_at_level(commands::check_acl(*known, command, arguments, acl_databases(db), &breather_), applied_level(),
-                       command, arguments);
+      commands::check_acl(*known, command, arguments, acl_databases(db), &breather_, applied_level());
   if (!verdict.ok()) return "NOPERM " + commands::describe_denial(users_.name_of(user), command, verdict);
   const bool allowed = commands::may_use_index(*known, *store_, command, arguments, acl_databases(db), breather_);
   return allowed ? std::string() : std::string(commands::kIndexDeniedError);

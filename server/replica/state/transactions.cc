@@ -12,7 +12,6 @@
 #include "server/commands/scripts.h"
 #include "server/commands/search/access.h"
 #include "server/commands/watch.h"
-#include "server/replica/state/applied_acl.h"
 #include "server/replica/state/queued_changes.h"
 #include "server/replica/state/shards/part_runner.h"
 #include "server/replica/state/state_machine.h"
@@ -477,9 +476,10 @@ bool StateMachine::refuse_queued(commands::Context& context, const Command& comm
   if (users_.unrestricted(context.user)) return false;
   const commands::AclUser* user = users_.find(context.user);
   const commands::AclVerdict verdict =
-      user == nullptr ? commands::AclVerdict{commands::AclDenial::kCommand, 0}
-                      : commands::check_acl(*user, command, arguments, acl_databases(context.db), &breather_);
-  if (verdict_at_level(verdict, context.level, command, arguments).ok()) {
+      user == nullptr
+          ? commands::AclVerdict{commands::AclDenial::kCommand, 0}
+          : commands::check_acl(*user, command, arguments, acl_databases(context.db), &breather_, context.level);
+  if (verdict.ok()) {
     if (commands::may_use_index(*user, *store_, command, arguments, acl_databases(context.db), breather_)) return false;
     if (!rehearses_) replies_.denied(context.db, command, arguments, "multi");
     return context.reply.error(commands::kIndexDeniedError), true;
