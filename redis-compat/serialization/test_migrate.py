@@ -187,13 +187,15 @@ class Migrate(BesideRedis):
         self.assertEqual(b"v", self.source.ask("GET", "k"))
 
     def test_a_target_that_stops_reading_or_hangs_up_in_a_long_request(self):
-        self.source.ask("SET", "k", random.Random(1).randbytes(30 << 20))
+        self.source.ask("SET", "k", random.Random(1).randbytes(10 << 20))
         with Target() as target:
             self.answers("IOERR error or timeout writing to target instance",
-                         self.migrate(key="k", port=target.port, timeout=500))
+                         self.migrate(key="k", port=target.port, timeout=200))
         with Target() as target:
-            threading.Thread(target=lambda: (target.take(b"RESTORE"), target.connection.close())).start()
-            self.answers("IOERR error or timeout writing to target instance", self.migrate(key="k", port=target.port))
+            self.source.send("MIGRATE", HOST, target.port, "k", 0, 600_000)
+            target.take(b"RESTORE")
+            target.connection.close()
+            self.answers("IOERR error or timeout writing to target instance", self.source.read())
         self.source.ask("SET", "short", "v")
         for key in "short", "k":  # the long request finds a kept connection
             self.answers("OK", self.migrate("COPY", key=key, timeout=20_000))

@@ -72,6 +72,7 @@ ServerCalls::Call::Call(ServerCalls& calls, ServerCall call) : calls_(calls), ca
 }
 
 void ServerCalls::Call::start() {
+  uv_update_time(calls_.loop_);  // serializing the values may have taken longer than the time limit
   std::unique_ptr<PolledSocket> kept = calls_.sockets_.take(name_);
   if (kept == nullptr || call_.request.size() > kCopiedMax) return connect();
   request_copy_ = call_.request;
