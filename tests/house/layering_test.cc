@@ -196,6 +196,8 @@ TEST(Layering, TheWorldIsReachedWhereItIsAllowed) {
             name.back() == '/' || name.find('/') != std::string::npos ? included.starts_with(name) : included == name;
         // The operator's own file is read before there is a node.
         if (!matches || file.filename() == "settings_file.cc") continue;
+        // These convert between times and dates, and read no clock.
+        if (name == "ctime" && (file.filename() == "format_utc.cc" || file.filename() == "utc_time.cc")) continue;
         EXPECT_TRUE(modules.contains(module)) << file << " includes <" << included << ">";
       }
     }
