@@ -115,6 +115,7 @@ enum class Feature : std::uint8_t {
 
   // This level is not released, so changes to stored results belong here.
   kFormerCredentials = 7,  // A change of users records what it has replaced (state/former_credentials.h).
+  kRdbFileSummaries = 7,   // COMMAND DOCS says that SAVE, BGSAVE and LASTSAVE concern the RDB file.
   kRenamesInScripts = 7,   // rename-command applies to the calls of scripts.
   kRenewedProofs = 7,      // A node proves its secrets again on an open link when they change.
   kRevocations = 7,        // CLIENT KILL revokes logins on all nodes (state/revocations.h). A login ticket names the

@@ -5,19 +5,26 @@ namespace redraft::commands {
 // A change to a record that COMMAND shows needs a line here. tests/system/released/test_tails.py fails without it.
 CommandAtLevel describe_at(const Command& command, std::uint8_t level) {
   CommandAtLevel was{command, docs_of(command)};
-  const auto up_to = [&](FeatureLevel last, std::string_view name) { return level <= last && command.name == name; };
-  if (up_to(kFirstLevel, "set")) {
+  const auto before = [&](Feature change, std::string_view name) {
+    return !has(change, level) && command.name == name;
+  };
+  if (before(Feature::kSetConditions, "set")) {
     was.docs.keys = "RW access update variable_flags @1 0:1:0 !read too when GET is given";
   }
-  if (up_to(kSecondLevel, "client|once")) was.command.flags &= ~std::uint32_t{kAllowBusy};
-  if (up_to(kSecondLevel, "client|proxied") || up_to(kSecondLevel, "cluster|replicate")) was.command.arity = 3;
-  if (up_to(kSecondLevel, "waitaof")) was.command.flags |= kNoScript;
-  if (up_to(kSecondLevel, "xackdel")) was.docs.keys = "RW delete @1 0:1:0";
-  if (up_to(kSixthLevel, "bgsave")) was.docs.summary = "Starts a snapshot on this node in the background.";
-  if (up_to(kSixthLevel, "lastsave")) {
+  if (before(Feature::kRedis8Introspection, "client|once")) was.command.flags &= ~std::uint32_t{kAllowBusy};
+  if (before(Feature::kShards, "client|proxied")) was.command.arity = 3;
+  if (before(Feature::kShards, "cluster|replicate")) was.command.arity = 3;
+  if (before(Feature::kRedis8Scripts, "waitaof")) was.command.flags |= kNoScript;
+  if (before(Feature::kRedis8References, "xackdel")) was.docs.keys = "RW delete @1 0:1:0";
+  if (before(Feature::kRdbFileSummaries, "bgsave")) {
+    was.docs.summary = "Starts a snapshot on this node in the background.";
+  }
+  if (before(Feature::kRdbFileSummaries, "lastsave")) {
     was.docs.summary = "Returns the Unix time in seconds at which this node finished its last snapshot.";
   }
-  if (up_to(kSixthLevel, "save")) was.docs.summary = "Writes a snapshot on this node and replies when it is complete.";
+  if (before(Feature::kRdbFileSummaries, "save")) {
+    was.docs.summary = "Writes a snapshot on this node and replies when it is complete.";
+  }
   return was;
 }
 
