@@ -182,7 +182,7 @@ class ScriptTail:
             body = f"store(ARGV[1], {{pcall(function() return {expression} end)}})"
             self.ask("EVAL", STORE + NAMES + body, 0, expression)
             self.ask("FUNCTION", "LOAD", "REPLACE", f"#!lua name=tail\n{STORE}{NAMES}"
-                                f"redis.register_function('evaluate', function(_, ARGV) {body} end)")
+                     f"redis.register_function('evaluate', function(_, ARGV) {body} end)")
             self.ask("FCALL", "evaluate", 0, expression)
 
     def name_all_commands(self, todays_table: dict) -> None:

@@ -43,7 +43,7 @@ class Tails(unittest.TestCase):
                         with contextlib.suppress(TimeoutError):  # the comparison below tells what is missing
                             wait_for(lambda: data_of(nodes) == expected, "final data", 30)
                     found = differences(expected, exact_part(data_of(nodes), level))
-                self.assertFalse(found, f"{len(found)} differences:\n" + "\n".join(found[:20]))
+                self.assertEqual(len(found), 0, "differences, beginning with:\n" + "\n".join(found[:20]))
 
     def test_scripts_store_the_same_replies(self):
         self.replay("scripts")
