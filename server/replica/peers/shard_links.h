@@ -50,6 +50,7 @@ class ShardLinks {
   // Passes queued pieces to the host, as far as its buffers have room.
   void flush();
   [[nodiscard]] bool has_queued() const { return queued_bytes_ != 0; }
+  [[nodiscard]] bool has_queued(LinkId link) const { return links_.contains(link) && !links_.at(link).queue.empty(); }
 
   [[nodiscard]] bool has_events() const { return !events_.empty(); }
   [[nodiscard]] std::deque<Event> take_events();

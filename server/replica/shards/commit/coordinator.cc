@@ -16,7 +16,6 @@ constexpr std::uint64_t kUnlockRepeat_us = 200'000;
 constexpr std::uint64_t kAbortRepeat_us = 500'000;
 // Nobody waits for Done, so those of this interval share one log entry.
 constexpr std::uint64_t kDoneInterval_us = 20'000;
-constexpr std::uint64_t kUnlockBytesPerUs = 10;  // a large part is repeated only after it could have been sent
 
 UnjoinedReply unjoined_reply_of(const store::Decision& decision) {
   return store::decode<UnjoinedReply>(decision.unjoined_reply).value_or(UnjoinedReply{});
@@ -131,8 +130,7 @@ void Coordinator::deliver(const AttemptId& id, const store::Decision& decision) 
   }
   if (missing.size() > 1) std::erase(missing, id_shard_of(decision));
   for (const ShardId shard : missing) {
-    send_unlock(shard, id, decision, delivery);
-    delivery.repeat_at_us += decision.parts.at(shard).work.size() / kUnlockBytesPerUs;
+    if (!channel_.is_in_transit(shard, id, ShardStep::Type::kUnlock)) send_unlock(shard, id, decision, delivery);
   }
   if (!missing.empty()) return;
   PartReplies replies;

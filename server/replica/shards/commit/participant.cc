@@ -26,7 +26,6 @@ constexpr std::uint64_t kContention_us = 10'000;  // no Unlock is deferred for t
 constexpr std::uint64_t kOwnLockDelay_us = 10'000;
 constexpr std::size_t kKeptRepliesMax = std::size_t{8} << 20;  // bytes
 constexpr std::size_t kKeptReplyOverhead = 128;
-constexpr std::size_t kReplyBytesPerUs = 10;  // a slow link
 
 // A request for the whole shard gets the slots that are served now. Its log entry and its grant name them.
 store::Lock lock_for(ShardStep& step, const StepChannel& channel) {
@@ -165,6 +164,7 @@ bool Participant::refuse_if_stuck(const ShardStep& request, const store::Lock& l
 }
 
 void Participant::request_lock(ShardStep step) {
+  if (channel_.is_in_transit(step.id.shard, step.id, ShardStep::Type::kGrant)) return;
   if (channel_.shards().locks.find(step.id) != nullptr) return grant(step, StepOutcome::kOk);
   if (proposed_.find(step.id) != nullptr) return;
   const std::uint64_t until_us = channel_.now_us() + kQueuedMax_us;
@@ -263,10 +263,11 @@ void Participant::request_unlock(const ShardStep& step) {
     return;
   }
   if (group_.state().applied().value < step.index && !is_lock_of_lost_group(step.id)) return;
+  if (channel_.is_in_transit(step.id.shard, step.id, ShardStep::Type::kFinished)) return;
   const auto replies = replies_.find(step.id);
   if (replies != replies_.end()) return finish(step.id, replies->second);
-  // A short answer without the replies would overtake a long one that is still on its way.
-  if (channel_.now_us() >= sending_until_us_) finish(step.id, {});
+  // The coordinator takes the first answer, and one with the replies may still be on its way.
+  channel_.send_after_large(step.id.shard, {.type = ShardStep::Type::kFinished, .id = step.id});
 }
 
 // An Unlock for an index beyond this node's log usually means that the node has been replaced as the leader. In a
@@ -298,7 +299,6 @@ void Participant::finish_published() {
 
 void Participant::finish(const AttemptId& id, std::string_view replies) {
   if (publishing_.contains(id) && replies_.contains(id)) return;
-  sending_until_us_ = std::max(sending_until_us_, channel_.now_us() + replies.size() / kReplyBytesPerUs);
   channel_.send(id.shard, {.type = ShardStep::Type::kFinished, .id = id, .data = std::string(replies)});
 }
 

@@ -91,7 +91,6 @@ class Participant {
   std::deque<AttemptId> replies_order_;
   std::size_t replies_bytes_ = 0;
   std::map<AttemptId, std::uint64_t> publishing_;  // the number of each part's last message in the MessageOutbox
-  std::uint64_t sending_until_us_ = 0;             // until then replies may be on their way
 };
 
 }  // namespace redraft::replica

@@ -86,6 +86,7 @@ void RemoteReads::reset() {
 }
 
 bool RemoteReads::try_read(const ShardStep& step, bool may_confirm) {
+  if (channel_.is_in_transit(step.id.shard, step.id, ShardStep::Type::kValues)) return true;
   ShardStep answer{.type = ShardStep::Type::kValues, .id = step.id};
   for (const std::string& key : step.keys) {
     const std::uint32_t slot = store::slot_of(key);

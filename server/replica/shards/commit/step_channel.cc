@@ -13,6 +13,9 @@ namespace {
 
 constexpr std::uint64_t kOffsetWindow_us = 500'000;
 constexpr std::uint64_t kLockSample_us = 50'000;
+constexpr std::size_t kSmallStepBytes = std::size_t{64} << 10;
+constexpr std::uint64_t kTransitBytesPerUs = 10;      // a slow link
+constexpr std::uint64_t kTransitMax_us = 10'000'000;  // a step that was lost is repeated even if its link is never idle
 constexpr std::int64_t kClockMax_ms = std::numeric_limits<std::int64_t>::max() / 2;
 
 struct StepMessage {
@@ -29,10 +32,9 @@ struct StepMessage {
 };
 
 bool lacks_memory_for_values(const ShardStep& step, MachineMemory& machine) {
-  constexpr std::size_t kSmallValues = std::size_t{64} << 10;
   constexpr std::uint64_t kCopiesOfValues = 4;  // on their way to the link
   const bool has_values = step.type == ShardStep::Type::kGrant || step.type == ShardStep::Type::kValues;
-  if (!has_values || step.data.size() <= kSmallValues || !machine.known()) return false;
+  if (!has_values || !machine.known()) return false;
   const std::uint64_t bytes = kCopiesOfValues * step.data.size();
   machine.note_growth(step.data.size());
   return bytes > machine.free_budget();
@@ -49,6 +51,7 @@ std::uint64_t StepChannel::serving_term() const {
 void StepChannel::follow_locks() {
   if (now_us() < sample_locks_us_ || group_.state().store() == nullptr) return;
   sample_locks_us_ = now_us() + kLockSample_us;
+  follow_transits();
   lock_ages_.sample(shards().locks, now_us());
   const store::LockTable& known = stuck_locks();
   for (const auto& [id, lock] : shards().locks.all()) {
@@ -66,16 +69,35 @@ const store::LockTable& StepChannel::stuck_locks() {
   return stuck_locks_;
 }
 
+void StepChannel::follow_transits() {
+  for (auto& [step, transit] : in_transit_) {
+    const bool may_be_queued = now_us() < transit.sent_us + kTransitMax_us;
+    if (may_be_queued && network_.is_congested(std::get<0>(step))) transit.queued_us = now_us();
+  }
+  std::erase_if(in_transit_, [this](const auto& one) {
+    return now_us() > one.second.queued_us + one.second.bytes / kTransitBytesPerUs;
+  });
+}
+
 void StepChannel::send(ShardId to, const ShardStep& step) {
+  if (step.type == ShardStep::Type::kImport) return send_on(ShardChannel::kImport, to, step);
+  const std::uint64_t bytes = step.data.size() + step.readiness.size() + step.once_ids.size();
+  if (bytes > kSmallStepBytes) {
+    if (is_in_transit(to, step.id, step.type)) return;
+    if (lacks_memory_for_values(step, group_.machine_memory())) return;  // the coordinator repeats its request
+    in_transit_[{to, step.id, step.type}] = {now_us(), now_us(), bytes};
+  }
+  send_on(ShardChannel::kCommit, to, step);
+}
+
+void StepChannel::send_on(ShardChannel channel, ShardId to, const ShardStep& step) {
   ensure(step.type < ShardStep::Type::kHandOver || step.type > ShardStep::Type::kDone,
          "a coordinator's own entries are no messages");
   if (!group_.leading() && step.type != ShardStep::Type::kAbort) return;
-  if (lacks_memory_for_values(step, group_.machine_memory())) return;  // the coordinator repeats its request
   // The receiver must not mix the clock of a former leader with that of the present one.
   const std::uint64_t term = group_.leading() ? group_.raft()->term().value : 0;
   // The rest of an entry that is being applied may still set an earlier expiry time, so that entry does not count.
   const Progress progress{group_.state().applied().value - (group_.applying() ? 1 : 0), store().next_deadline()};
-  const ShardChannel channel = step.type == ShardStep::Type::kImport ? ShardChannel::kImport : ShardChannel::kCommit;
   network_.send(
       to, channel,
       store::encode(StepMessage{term, group_.clock_ms(), store().wall_offset_ms(), progress, store::encode(step)}));
@@ -113,6 +135,7 @@ Consent StepChannel::consent_for(ShardId coordinator) const {
 void StepChannel::reset() {
   offsets_.clear();
   progress_.clear();
+  in_transit_.clear();
 }
 
 std::int64_t StepChannel::note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms) {

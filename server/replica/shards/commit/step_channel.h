@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <string_view>
+#include <tuple>
 
 #include "server/replica/group/group.h"
 #include "server/replica/shards/link/shard_network.h"
@@ -43,8 +44,14 @@ class StepChannel {
   // Returns the locks of the applied state that are stuck.
   [[nodiscard]] const store::LockTable& stuck_locks();
 
-  // A node that no longer leads sends only kAbort.
+  // A node that no longer leads sends only kAbort. A large step is not repeated while it is in transit.
   void send(ShardId to, const ShardStep& step);
+  // Like `send`, for a small step that must not overtake the large ones.
+  void send_after_large(ShardId to, const ShardStep& step) { send_on(ShardChannel::kImport, to, step); }
+  // Returns true if a large step has been sent, and may not have arrived yet. Callers ask in order not to build it again.
+  [[nodiscard]] bool is_in_transit(ShardId to, const AttemptId& id, ShardStep::Type type) const {
+    return in_transit_.contains({to, id, type});
+  }
   // Decodes a message and sets its `shift_ms`. Returns nothing if the message is malformed.
   [[nodiscard]] std::optional<ShardStep> open(ShardId from, std::string_view message);
   // Proposes a step, which may wait for up to `delay_us` to share an entry. Returns false if the log accepts no entries
@@ -68,6 +75,14 @@ class StepChannel {
     std::int64_t previous_ms = 0;
   };
 
+  struct Transit {
+    std::uint64_t sent_us = 0;
+    std::uint64_t queued_us = 0;  // when the step may last have been in the link's queue
+    std::uint64_t bytes = 0;
+  };
+
+  void send_on(ShardChannel channel, ShardId to, const ShardStep& step);
+  void follow_transits();
   [[nodiscard]] std::int64_t note_offset(ShardId from, std::uint64_t term, std::int64_t offset_ms);
 
   Group& group_;
@@ -75,6 +90,7 @@ class StepChannel {
   const Time& now_;
   std::map<ShardId, Offset> offsets_;
   std::map<ShardId, Progress> progress_;
+  std::map<std::tuple<ShardId, AttemptId, ShardStep::Type>, Transit> in_transit_;
   LockAges lock_ages_;
   store::LockTable stuck_locks_;  // copies, which may have ended since the last call of `stuck_locks`
   std::uint64_t sample_locks_us_ = 0;

@@ -22,7 +22,7 @@ enum class ShardChannel : std::uint8_t {
   kPublish = 4,
   kCommit = 5,   // two-phase commit and cross-shard reads
   kJobs = 6,     // the commands that start, list and cancel slot moves
-  kImport = 7,   // the keys of moving slots
+  kImport = 7,   // the keys of moving slots, and steps of kCommit that must not overtake a large one
   kSearch = 8,   // the scans of search indexes
   kIndexes = 9,  // changes of the definitions of search indexes
 };
@@ -68,6 +68,8 @@ class ShardNetwork {
   // Sends a message from this shard's leader to the leader of `to`. Only a node that leads receives messages.
   virtual void send(ShardId to, ShardChannel channel, std::string message) = 0;
   virtual void listen(ShardChannel channel, Receive receive) = 0;
+  // Returns true while large messages wait for the link to the present leader of `to`.
+  [[nodiscard]] virtual bool is_congested(ShardId to) = 0;
 
   // Sends a request from any node to the leader of `to`, waiting for a link and a leader if necessary. The request is
   // served at most once. `respond` may be called in a later event loop iteration.

@@ -86,6 +86,12 @@ bool ShardRouter::transmit(ShardId to, const Message& message) {
   return send_on(*hop, sent);
 }
 
+bool ShardRouter::is_congested(ShardId to) {
+  if (!links_.has_queued() || to == map_.self() || map_.has_left(to)) return false;
+  const std::optional<ShardRoutes::Hop> hop = routes_.link_to(to, Lane::kBulk);
+  return hop && links_.has_queued(hop->link);
+}
+
 void ShardRouter::call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) {
   const ShardId destination = to == map_.self() ? ShardRoutes::kOwnGroup : to;
   Call& call = calls_[++last_call_];

@@ -37,6 +37,7 @@ class ShardRouter final : public ShardNetwork {
   // ShardNetwork
   void send(ShardId to, ShardChannel channel, std::string message) override;
   void listen(ShardChannel channel, Receive receive) override { receivers_[channel] = std::move(receive); }
+  [[nodiscard]] bool is_congested(ShardId to) override;
   void call(ShardId to, ShardChannel channel, std::string request, std::uint64_t timeout_us, Finish finish) override;
   void serve(ShardChannel channel, Serve serve) override { servers_[channel] = std::move(serve); }
   void transfer_catalog(CatalogTransfer transfer) override { catalog_ = std::move(transfer); }
