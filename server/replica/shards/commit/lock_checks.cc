@@ -3,12 +3,10 @@
 #include <algorithm>
 
 #include "base/planted.h"
-#include "resp/number.h"
 #include "server/commands/memory/memory_claims.h"
 #include "server/replica/group/index_memory.h"
 #include "server/replica/shards/commit/fetched_values.h"
 #include "server/replica/state/once.h"
-#include "server/replica/state/reply_estimate.h"
 #include "server/replica/state/shards/split_replies.h"
 
 namespace redraft::replica {
@@ -26,23 +24,6 @@ LockChecks::Verdict refusal_with(std::string_view error) {
 bool awaits_stored_reply(const LockConditions& conditions, const store::ShardState& shards) {
   const std::optional<store::IdempotencyTable::Id> id = store::IdempotencyTable::read(conditions.once_id);
   return id && awaits_parts(shards, *id);
-}
-
-std::uint64_t estimate_replies(const store::Store& store, std::string_view rehearsal) {
-  const std::optional<PartWork> work = rehearsal.empty() ? std::nullopt : store::decode<PartWork>(rehearsal);
-  if (!work) return 0;
-  std::uint64_t bytes = 0;
-  std::uint32_t db = work->db;
-  CommandReader reader(work->commands);
-  std::vector<std::string_view> arguments;
-  for (CommandHeader header; reader.next(header, arguments);) {
-    if (header.id == commands::CommandId::kSelect) {
-      const std::uint64_t selected = resp::parse_uint64(arguments[1]).value_or(UINT64_MAX);
-      if (selected < store.database_count()) db = static_cast<std::uint32_t>(selected);
-    }
-    bytes += estimate_reply(store, db, *commands::find_command(header.id), arguments);
-  }
-  return bytes;
 }
 
 }  // namespace
@@ -144,7 +125,7 @@ void LockChecks::complete(const ShardStep& request, ShardStep& grant) {
       return reply.error(use == Use::kForgotten ? kIdTooOldError : kIdTooNewError);
     }
   }
-  grant.max_bytes = estimate_replies(store, conditions->rehearsal);
+  grant.max_bytes = group_.state().shard_entries().rehearsed_reply_bytes(request.id);
   grant.consent = channel_.consent_for(request.id.shard);
   if (!grant.consent.given) return;
   const auto is_missing = [&](const std::string& name) { return store.scripts().function(name).function == nullptr; };

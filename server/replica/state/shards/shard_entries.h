@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -41,6 +42,10 @@ class ShardEntries {
   [[nodiscard]] bool defers_waiters() const { return defers_waiters_; }
   // Returns true while a part runs that has fitted into memory in its rehearsal.
   [[nodiscard]] bool was_rehearsed() const { return was_rehearsed_; }
+  // Returns the size of the replies in the rehearsal of a lock that is held, or 0 if this process has not run one.
+  [[nodiscard]] std::uint64_t rehearsed_reply_bytes(const AttemptId& id) const {
+    return reply_bytes_.contains(id) ? reply_bytes_.at(id) : 0;
+  }
 
  private:
   [[nodiscard]] store::ShardState& shards();
@@ -80,6 +85,7 @@ class ShardEntries {
   RequestKeys keys_;
   bool defers_waiters_ = false;
   bool was_rehearsed_ = false;
+  std::map<AttemptId, std::uint64_t> reply_bytes_;  // not replicated state
 };
 
 }  // namespace redraft::replica

@@ -108,7 +108,7 @@ struct ShardStep {
     // Messages that are never logged
     kGrant,  // answers kLock and kImport: outcome, index, token, piece, slots, readiness, data: values, or for a
              // wider scope the shards that the sender knows, consent. With kBusy, wait: the conflicting lock is stuck.
-             // last: all keys are strings without an expiry time. max_bytes: an estimate of the part's replies
+             // last: all keys are strings without an expiry time. max_bytes: the size of the rehearsed replies
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
     kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began,

@@ -85,7 +85,10 @@ std::string ShardEntries::rehearse(commands::Context& context, const AttemptId& 
   UndoLog log(context.store, replies_);
   log.begin(context, UndoLog::Mode::kRehearsal);
   context.store.rewind(lock.clock_ms);
-  state_.rehearse(log, [&] { static_cast<void>(run_part(context, log, *work, lock)); });
+  if (reply_bytes_.size() > 2 * shards().locks.all().size()) {
+    std::erase_if(reply_bytes_, [this](const auto& one) { return shards().locks.find(one.first) == nullptr; });
+  }
+  state_.rehearse(log, [&] { reply_bytes_[id] = run_part(context, log, *work, lock).size(); });
   context.store.rewind(0);
   const std::string why = log.script_error(true);
   std::string inputs = log.take_inputs();
