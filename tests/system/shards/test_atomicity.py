@@ -13,6 +13,7 @@ from cluster import SANITIZED, wait_for
 from resp import Closed, Connection
 from shards.routing import Movable, new_id, pipeline, transaction
 from shards.sharded import ask
+from sync_gate import SyncGate
 
 MEGABYTE = 1 << 20
 FUTURE_MS = 4_102_444_800_000
@@ -415,10 +416,10 @@ class Limits(ThreeShards):
 
 
 class CrashingShards(unittest.TestCase):
-    options = ()
+    environments = ()
 
     def setUp(self):
-        self.cluster = self.enterContext(Movable(2, 1, self.options, proxy=True))
+        self.cluster = self.enterContext(Movable(2, 1, proxy=True, environments=self.environments))
         self.here, self.there = self.cluster.new_key(0), self.cluster.new_key(1)
 
     def send(self, *commands):
@@ -433,7 +434,7 @@ class CrashingShards(unittest.TestCase):
                 return connection.info("raft").get(field) == value
         wait_for(has_value, f"{field}:{value}", 60)
 
-    def crash_participant(self, commands, until=("raft_halted_waits_for", "operator")):
+    def crash_participant(self, commands, until=("raft_halted_waits_for", "operator"), meanwhile=lambda: None):
         node = self.cluster.nodes[1]
         ask(node, "CONFIG", "SET", "data-memory-max", 0)  # the limit would prevent the crash
         node.command[:0] = ["prlimit", f"--data={200 * MEGABYTE}"]
@@ -441,6 +442,7 @@ class CrashingShards(unittest.TestCase):
         with self.cluster.nodes[0].connect() as connection:
             for words in transaction(*commands):
                 connection.send(*words)
+            meanwhile()
             self.await_info(node, *until)
         del node.command[:2]
         return node
@@ -476,21 +478,35 @@ class Crashes(CrashingShards):
         self.assertEqual(self.send(("EXISTS", self.here), ("EXISTS", self.there)).plain(), [0, 0])
 
 
+@unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
 class CrashesAfterTheDecision(CrashingShards):
-    options = ("--feature-level-max", "5")  # later levels rehearse SETRANGE
+    """The participant's part fits into its memory in the rehearsal. Another write takes that memory before the Unlock."""
 
-    @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
+    def setUp(self):
+        self.gate = SyncGate()
+        self.addCleanup(self.gate.close)
+        self.environments = [self.gate.environment]
+        super().setUp()
+        self.grow = ("SETRANGE", self.there, 100 * MEGABYTE, "x")
+
+    def crash_in_part(self, commands):
+        def fill_participant():
+            wait_for(lambda: b",locks=1," in ask(self.cluster.nodes[1], "INFO", "shards"), "the participant's lock")
+            ask(self.cluster.nodes[1], "SETRANGE", self.cluster.new_key(1), 50 * MEGABYTE, "x")
+            self.gate.release()
+        self.gate.hold()  # the coordinator cannot log its decision
+        return self.crash_participant(commands, meanwhile=fill_participant)
+
     def test_a_committed_part_waits_for_the_operator(self):
-        node = self.crash_participant([("SET", self.here, 1), ("SETRANGE", self.there, 210 * MEGABYTE, "x")])
+        node = self.crash_in_part([("SET", self.here, 1), self.grow])
         node.stop()
         node.start()
         self.cluster.leaders()
-        self.assertEqual(self.send(("GET", self.here), ("STRLEN", self.there)).plain(), [b"1", 210 * MEGABYTE + 1])
+        self.assertEqual(self.send(("GET", self.here), ("STRLEN", self.there)).plain(), [b"1", 100 * MEGABYTE + 1])
 
-    @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
     def test_a_request_whose_part_was_skipped_is_refused(self):
-        commands = ("INCR", self.here), ("SETRANGE", self.there, 210 * MEGABYTE, "x")
-        node = self.crash_participant(commands)
+        commands = ("INCR", self.here), self.grow
+        node = self.crash_in_part(commands)
         loss = ask(node, "CLUSTER", "POISON", "SHOW").decode()
         self.assertIn("another shard has committed", loss)
         ask(node, "CLUSTER", "POISON", "SKIP", loss.split()[-1])
