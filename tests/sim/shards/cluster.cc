@@ -264,6 +264,9 @@ void Shard::note_proposal(Node* leader, const raft::Entry& entry) {
       if (!logged) return report("entry " + std::to_string(entry.index.value) + " has a malformed step");
       cluster_.atomicity.logged(newest_.id, *logged);
     }
+    if (header.id == commands::CommandId::kFragment && header.details[1] == 0) {
+      if (const auto begun = replica::read_step_head(arguments[2])) cluster_.atomicity.logged(newest_.id, *begun);
+    }
     const std::string step = step_name(header.id, arguments);
     if (step.empty() || leader == nullptr) continue;
     cluster_.trace.note(now_us, "proposes", leader->id(), entry.index.value, step);
