@@ -480,7 +480,7 @@ class Crashes(CrashingShards):
 
 @unittest.skipIf(SANITIZED, "a sanitizer needs more address space")
 class CrashesAfterTheDecision(CrashingShards):
-    """The participant's part fits into its memory in the rehearsal. Another write takes that memory before the Unlock."""
+    """A part fits into memory in its rehearsal, but another write takes that memory before the Unlock."""
 
     def setUp(self):
         self.gate = SyncGate()
