@@ -1,5 +1,5 @@
 redraft_test(settings_test settings_test.cc LINK settings)
-redraft_test(shard_services_test rebalance_test.cc shard_messages_test.cc shard_publisher_test.cc LINK shards)
+redraft_test(shard_services_test link_window_test.cc rebalance_test.cc shard_messages_test.cc shard_publisher_test.cc LINK shards)
 redraft_test(local_test local_test.cc local_views_test.cc message_backlog_test.cc LINK local)
 redraft_test(replica_test audit_test.cc events_test.cc feature_level_test.cc founding_test.cc lazy_expiry_test.cc leaderless_test.cc lease_test.cc logical_clock_test.cc lookahead_test.cc maxmemory_test.cc node_commands_test.cc pipeline_test.cc poison_test.cc proxied_waits_test.cc recovery_test.cc replica_test.cc retry_test.cc snapshot_pace_test.cc stall_test.cc step_down_test.cc transfer_test.cc users_test.cc LINK sim)
 if(NOT REDRAFT_SANITIZE)  # whose operators are not counted

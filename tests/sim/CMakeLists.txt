@@ -29,5 +29,5 @@ if(REDRAFT_PLANTED)
 endif()
 
 redraft_test(sim_test history_test.cc replay_test.cc sim_test.cc crash_test.cc deadline_test.cc shards/history_test.cc
-  shards/clock_jump_test.cc shards/long_reply_test.cc shards/lost_link_test.cc LINK sim_runner)
+  shards/clock_jump_test.cc shards/flow_control_test.cc shards/long_reply_test.cc shards/lost_link_test.cc LINK sim_runner)
 not_sanitized(sim_test)  # it would take six minutes; redraft-sim itself runs under ASan

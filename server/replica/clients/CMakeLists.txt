@@ -11,7 +11,7 @@ add_library(clients
   cross_shard/cross_shard_queries.cc cross_shard/cross_shard_reads.cc cross_shard/cross_shard_waits.cc
   cross_shard/key_router.cc cross_shard/member_filter.cc cross_shard/mixed_planner.cc cross_shard/proxy_limits.cc
   cross_shard/request_conditions.cc cross_shard/script_shares.cc cross_shard/shard_gate.cc cross_shard/split_plan.cc
-  cross_shard/info_totals.cc cross_shard/withheld_replies.cc
+  cross_shard/flow_control.cc cross_shard/info_totals.cc cross_shard/withheld_replies.cc
   proxy/cluster_view.cc proxy/proxied_clients.cc proxy/proxied_publishers.cc proxy/proxied_subscribers.cc
   proxy/login_tickets.cc proxy/proxy_proofs.cc proxy/proxy_reports.cc proxy/proxy_sessions.cc
   reads/prefetching.cc reads/reads.cc reads/reply_order.cc reads/snapshot_barrier.cc

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
@@ -77,11 +78,8 @@ void free_empty_buffers(Session& session) {
   }
 }
 
-// A cross-shard request is not counted until the other shards have granted its locks, and their replies come after its
-// commit.
 bool is_in_flight(const Session& session, std::uint64_t request) {
-  if (session.command_number < request) return session.held(Hold::kShards) || !session.held();
-  if (session.command_number == request && session.held(Hold::kShards)) return true;
+  if (session.command_number < request) return !session.held();
   return !session.pending.empty() && session.pending.front().number <= request && !session.waits();
 }
 
@@ -197,6 +195,19 @@ void ClientBudget::reserve(Session& session, std::uint64_t bytes) {
   reserved_ += bytes;
 }
 
+void ClientBudget::reserve_for_shards(Session& session, std::uint64_t bytes) {
+  session.budget.turn = Turn::kNone;
+  reserved_for_shards_ += bytes;
+  reserved_ += bytes;
+}
+
+void ClientBudget::free_for_shards(std::uint64_t bytes) {
+  ensure(bytes <= reserved_for_shards_ && reserved_for_shards_ <= reserved_, "only reserved memory is freed");
+  reserved_for_shards_ -= bytes;
+  reserved_ -= bytes;
+  progress_us_ = now_.monotonic_us;
+}
+
 // ---- Turns
 
 void ClientBudget::end_turns() {
@@ -225,6 +236,7 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
   const bool is_quiet = reserved_ == 0 && host_.unsent_to_clients() <= budget / 8 && waited_us > 0;
   if (is_quiet && waiter.bytes <= free_bytes()) return Turn::kGiven;
   if (wanted < free_bytes() && (waiter.receives || waited_us > kShortPatience_us)) return Turn::kGiven;
+  if (reserved_for_shards_ != 0) return Turn::kNone;  // those requests end in any case, however slow the link is
   const bool is_hopeless = is_quiet && free_bytes() >= budget / 4 * 3;
   return waited_us > (is_hopeless ? kShortPatience_us : kLongPatience_us) ? Turn::kLastTry : Turn::kNone;
 }

@@ -40,6 +40,9 @@ class ClientBudget {
   [[nodiscard]] Admission retry_read(Session& session, std::uint64_t bytes);
   // Keeps `bytes` free until the session's newest request is answered.
   void reserve(Session& session, std::uint64_t bytes);
+  // Keeps `bytes` free for a cross-shard request, which frees them itself because such requests end in any order.
+  void reserve_for_shards(Session& session, std::uint64_t bytes);
+  void free_for_shards(std::uint64_t bytes);
   // A request is in memory as it was received, as it is logged, and as the value that it stores.
   [[nodiscard]] std::uint64_t request_bytes_max() const {
     return std::max<std::uint64_t>(machine_.budget() / 3, 2 * kPayloadMax);
@@ -100,9 +103,10 @@ class ClientBudget {
   std::deque<SessionId> throttled_;
   std::deque<Reservation> reservations_;  // in the order of the log
   std::uint64_t reserved_ = 0;
-  SessionId receiver_ = kNoSession;     // it has its turn for an incomplete request or transaction
-  std::uint64_t received_request_ = 0;  // the number of its last request before that
-  std::uint64_t progress_us_ = 0;       // when the first waiter became the first, or memory was last seen to drain
+  std::uint64_t reserved_for_shards_ = 0;  // a part of `reserved_`
+  SessionId receiver_ = kNoSession;        // it has its turn for an incomplete request or transaction
+  std::uint64_t received_request_ = 0;     // the number of its last request before that
+  std::uint64_t progress_us_ = 0;          // when the first waiter became the first, or memory was last seen to drain
   std::size_t unsent_at_tick_ = 0;
   std::uint64_t noted_traffic_ = 0;  // the bytes of requests and replies that have been reported as growth
   std::uint32_t exhausted_s_ = 0;    // how long writes have waited without progress, or with no budget free

@@ -332,8 +332,9 @@ class ClientLayer final : public GroupClients {
                              memory_,   writes_,    reads_,        local_commands_};
   Scripts scripts_{services_,     running_,  tracking_, monitors_, events_, redirects_,
                    min_replicas_, refusals_, memory_,   writes_,   reads_};
+  FlowControl flow_{services_, commit_protocol_.window(), budget_, memory_, ready_, refusals_};
   CrossShardCommands cross_shard_{services_, commit_protocol_, ready_, events_,         watched_keys_, idempotency_,
-                                  refusals_, writes_,          reads_, local_commands_, proxied_};
+                                  refusals_, writes_,          reads_, local_commands_, proxied_,      flow_};
   KeyRouter key_router_{services_, redirects_, watched_keys_, idempotency_, refusals_, gate_, cross_shard_};
   SearchDispatch search_dispatch_{services_, ready_, redirects_, refusals_, forwarded_changes_,
                                   writes_,   reads_, searches_,  users_};

@@ -1,6 +1,6 @@
 # This group as one shard of a larger cluster: the map, and the links to the other shards.
 add_library(shard_map shard_map.cc
-  link/link_identity.cc link/shard_calls.cc link/shard_router.cc link/shard_routes.cc
+  link/link_identity.cc link/link_window.cc link/shard_calls.cc link/shard_router.cc link/shard_routes.cc
   map/admin_commands.cc map/control_plane.cc map/group_change.cc map/home_shard.cc map/map_gossip.cc
   map/identity_check.cc map/reattachment.cc map/shard_joining.cc map/shard_leaving.cc map/shard_reports.cc
   map/detached_copy.cc map/slot_claims.cc)

@@ -4,6 +4,7 @@ import itertools
 import random
 import tempfile
 import unittest
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import RedisServer, StandaloneProxy, wait_for
@@ -118,34 +119,43 @@ class TwoShards(unittest.TestCase):
         replies = run(self.client, *self.counters, ("RENAME", here, new), *[("LINDEX", new, 0)] * 200).plain()
         self.assertEqual((replies[:2], len(replies[-1])), ([1, 1], 10_000))
 
-    def new_values(self, count, megabytes):
-        values = [self.cluster.new_key(1) for _ in range(count)]
+    def new_values(self, count, megabytes, shard=1):
+        values = [self.cluster.new_key(shard) for _ in range(count)]
         for key in values:
-            ask(self.cluster.nodes[1], "SETRANGE", key, megabytes * MB, "x")
+            ask(self.cluster.nodes[shard], "SETRANGE", key, megabytes * MB, "x")
         return values
+
+    def assert_replies(self, port, requests, size):
+        """Sends all requests at once, each on its own connection."""
+        with ThreadPoolExecutor(len(requests)) as pool:
+            replies = pool.map(lambda words: all_at_once(port, 1, [words])[0], requests)
+        self.assertEqual(Counter(replies), {size: len(requests)})
 
     def test_many_replies_of_the_other_shard_wait_for_memory(self):
         self.new_list(0, 100)
         value, = self.new_values(1, 8)
         with StandaloneProxy(self.cluster.nodes) as proxy:
             replies = all_at_once(proxy.port, 100, transaction(self.counters[0], ("GET", value)))
-        # On a busy machine such replies take longer than a shard waits for another.
-        errors = [reply.split()[0] for reply in replies if isinstance(reply, bytes)]
-        self.assertLessEqual(set(errors), {b"TRYAGAIN", b"CLUSTERDOWN"})
-        answered = len(replies) - len(errors)
-        self.assertGreater(answered, 0)
-        self.assertEqual(int(self.client.ask("GET", self.counters[0][1])), answered)
+        self.assertEqual(Counter(reply for reply in replies if isinstance(reply, bytes) or reply < 8 * MB), {})
+        self.assertEqual(int(self.client.ask("GET", self.counters[0][1])), 100)
         self.assertNotIn("Evicting client", self.cluster.nodes[0].log.read_text())
 
-    def test_the_shard_of_many_fetched_values_stays_up(self):
+    def test_scripts_wait_to_fetch_values_in_both_directions(self):
         script = "redis.call('incr', KEYS[1]) return #redis.call('get', KEYS[2])"
-        requests = [("EVAL", script, 2, self.cluster.new_key(0), value) for value in self.new_values(14, 7) * 3]
-        with ThreadPoolExecutor(len(requests)) as pool:
-            replies = list(pool.map(lambda words: all_at_once(self.cluster.nodes[0].port, 1, [words])[0], requests))
-        # The values that wait for the link do not count as data, so no script is refused for lack of memory.
-        errors = {reply.split()[0] for reply in replies if isinstance(reply, bytes)}
-        self.assertLessEqual(errors, {b"TRYAGAIN", b"CLUSTERDOWN"})
-        self.assertIn(len(b":%d\r\n" % (7 * MB + 1)), replies)
+        requests = [("EVAL", script, 2, self.cluster.new_key(1 - shard), value)
+                    for shard in (0, 1) for value in self.new_values(7, 7, shard) * 3]
+        with StandaloneProxy(self.cluster.nodes) as proxy:
+            self.assert_replies(proxy.port, requests, len(b":%d\r\n" % (7 * MB + 1)))
+
+    def test_reads_wait_for_the_other_shard(self):
+        requests = [("MGET", self.cluster.new_key(0), value) for value in self.new_values(14, 7) * 3]
+        self.assert_replies(self.cluster.nodes[0].port, requests, len(b"*2\r\n$-1\r\n$7340033\r\n\r\n") + 7 * MB + 1)
+
+    def test_writes_wait_to_send_values(self):
+        pairs = list(zip(self.new_values(6, 7, shard=0), self.new_values(6, 0))) * 5
+        port, value = self.cluster.nodes[0].port, b"x" * 4 * MB
+        self.assert_replies(port, [("COPY", here, there, "REPLACE") for here, there in pairs], len(b":1\r\n"))
+        self.assert_replies(port, [("MSET", here, 1, there, value) for here, there in pairs * 2], len(b"+OK\r\n"))
 
     def test_a_command_for_all_shards(self):
         lists = [self.new_list(shard, 1) for shard in (0, 1)]

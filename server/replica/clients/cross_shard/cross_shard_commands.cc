@@ -25,6 +25,7 @@ using store::Change;
 namespace {
 
 constexpr std::uint32_t kLockFreeReadsMax = 2;  // after this many failures a read takes locks
+constexpr std::uint32_t kSetbacksMax = 3;       // after this many, waiting for FlowControl counts toward the timeout
 constexpr std::uint64_t kStaleMapPause_us = 5'000;
 // An attempt whose session does not continue within this time, for example during CLIENT PAUSE, releases its locks.
 constexpr std::uint64_t kIdleAttemptMax_us = 200'000;
@@ -53,7 +54,7 @@ bool logs_large_replies(const store::ShardState& shards, const AttemptId& id, co
 CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
                                        Events& events, WatchedKeys& watched_keys, Idempotency& idempotency,
                                        Refusals& refusals, Writes& writes, Reads& reads, LocalCommands& local_commands,
-                                       ProxiedClients& proxied)
+                                       ProxiedClients& proxied, FlowControl& flow)
     : settings_(services.settings),
       host_(services.host),
       group_(services.group),
@@ -71,6 +72,7 @@ CrossShardCommands::CrossShardCommands(const ClientServices& services, CommitPro
       writes_(writes),
       reads_(reads),
       local_commands_(local_commands),
+      flow_(flow),
       waits_(services, protocol, ready, refusals, proxied) {
   protocol.participant().checks().set_write_error([this] { return writes_.error_for_parts(); });
 }
@@ -97,18 +99,16 @@ bool CrossShardCommands::dispatch(Session& session, const Command& command, Argu
     session.hold(Hold::kOrder);
     return false;
   }
-  if (!in_progress(session)) {
-    const auto admission = writes_.memory().admit_cross_shard(session, command, arguments);
-    if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
-  }
   const bool blocks = BlockingRequest::may_block(command, arguments) && !idempotency_.awaits_reply(session);
   if (blocks) {
+    if (!in_progress(session) && flow_.refuses(session, command, arguments)) return true;
     const CrossShardWaits::Step step = waits_.advance(session, command, arguments);
     if (step != CrossShardWaits::Step::kTry) return step == CrossShardWaits::Step::kAnswered;
   }
   Request& request = requests_[session.id()];
   if (request.number != session.command_number) {
     end_attempt(request);
+    flow_.end(session.id());
     waits_.tried(session.id(), request.number);
     request = {session.command_number, &command, session.silent, now_.monotonic_us + ShardGate::kWaitMax_us};
     request.blocks = blocks;
@@ -168,11 +168,12 @@ bool CrossShardCommands::advance_locked(Session& session, Request& request, Argu
     request.findings.gathers_scripts = true;
     return retry(session, request, 0, kShardDownError);
   }
-  std::uint64_t reply_bytes = 0;
-  for (const auto& [shard, part] : attempt.parts) reply_bytes += part.answer->max_bytes;
-  if (!writes_.memory().admit_replies_of_shards(session, *request.command, reply_bytes)) {
-    end(session);  // it waits without its locks, and then begins again
-    return false;
+  FlowControl::Size size{FlowControl::request_bytes(session, arguments),
+                         request.conditions.sent_bytes() + fetched_bytes(attempt)};
+  for (const auto& [shard, part] : attempt.parts) size.value_bytes += part.answer->max_bytes;
+  if (flow_.measured(session, request.plan, size, request.allowance)) {
+    const Group::Admission admission = admit(session, request, arguments);
+    if (admission != Group::Admission::kPropose) return admission == Group::Admission::kRefuse;
   }
   return request.blocks ? commit_blocking(session, request, arguments, keys) : commit(session, request, arguments);
 }
@@ -183,8 +184,35 @@ MemberFilter::Verdict CrossShardCommands::check_values(const Session& session, R
   return is_too_large ? MemberFilter::Verdict::kTooLarge : request.filter.check(attempt, session.db, state_);
 }
 
+Group::Admission CrossShardCommands::admit(Session& session, Request& request, Arguments arguments) {
+  const Group::Admission admission = flow_.admit(session, *request.command, arguments);
+  if (admission == Group::Admission::kRefuse) {
+    end(session);
+  } else if (admission == Group::Admission::kWait) {
+    end_attempt(request);
+    stop_timeout(request);
+  } else if (request.give_up_us == 0) {
+    request.give_up_us = now_.monotonic_us + ShardGate::kWaitMax_us;
+  }
+  return admission;
+}
+
+// The timeout begins again when FlowControl admits the request.
+void CrossShardCommands::stop_timeout(Request& request) {
+  if (request.setbacks < kSetbacksMax) request.give_up_us = 0;
+}
+
 bool CrossShardCommands::start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys) {
   const Command& command = *request.command;
+  if (const Group::Admission admission = admit(session, request, arguments); admission != Group::Admission::kPropose) {
+    return admission == Group::Admission::kRefuse;
+  }
+  // The requests for a shard that is down must not keep the window from others, nor time out one after the other.
+  const auto is_reachable = [this](const auto& share) { return protocol_.channel().reaches(share.first); };
+  if (flow_.is_large(session.id()) && !std::ranges::all_of(request.plan.shares, is_reachable)) {
+    flow_.end(session.id());
+    return retry(session, request, 0, kShardDownError);
+  }
   const bool for_all_shards = means_all_shards(session, command, arguments);
   if (const std::string_view why = CrossShardPlan::restriction(session, command, keys, for_all_shards); !why.empty()) {
     return fail(session, request, why);
@@ -225,7 +253,10 @@ bool CrossShardCommands::start(Session& session, Request& request, Arguments arg
     request.conditions = plan_commit(request.plan, request.findings, session, command, arguments, keys, state_);
   }
   if (request.plan.shares.contains(store::kNoShard)) return fail(session, request, kUnassignedSlotError);
-  Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, request.contended);
+  request.allowance = flow_.allowance(session.id(), requests_.size());
+  // Large values would travel in vain if another shard refused its lock meanwhile.
+  const bool waits_for_locks = request.contended || flow_.is_large(session.id());
+  Attempts::Requests requests = request.plan.requests(*state_.store(), session.db, waits_for_locks, request.allowance);
   request.conditions.add_to(requests);
   for (auto& [shard, step] : requests)
     step.fetch = step.fetch && !request.findings.is_aborted() && keys.first() != nullptr;
@@ -275,6 +306,9 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   // After a silence, the lock that an attempt meets is usually that of the previous attempt.
   request.met_silence = request.met_silence || (!refusal && !request.contended);
   const std::string_view timeout_error = request.met_silence ? kShardDownError : kLockedError;
+  if (!refusal || (*refusal == StepOutcome::kBusy && attempts_.at(*request.attempt).met_stuck_lock)) {
+    handle_stall(session, request);
+  }
   request.query.pauses = request.plan.form == Form::kQuery && refusal == StepOutcome::kChanged;
   if (!refusal || request.query.pauses) return retry(session, request, 0, timeout_error);
   switch (*refusal) {
@@ -283,7 +317,7 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
     case StepOutcome::kUnacceptable:
       return answer_refusal(session, request);
     case StepOutcome::kTooLarge:
-      return handle_too_large(session, request);
+      return fetch_more(session, request);
     case StepOutcome::kForeign:
       return retry(session, request, kStaleMapPause_us, kShardDownError);
     default:
@@ -291,6 +325,7 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   }
   if (request.plan.form == Form::kRead) {
     ++request.read_failures;
+    if (flow_.is_large(session.id())) stop_timeout(request);  // the values have taken their time
   } else if (*refusal == StepOutcome::kChanged && !idempotency_.has_run(session)) {
     request.findings.watched = attempts_.at(*request.attempt).refusal_reply.empty() ? Change::kYes : Change::kUnknown;
     if (session.idempotency_key.empty()) return answer_aborted(session, request);
@@ -300,7 +335,37 @@ bool CrossShardCommands::handle_refusal(Session& session, Request& request, std:
   return retry(session, request, 0, timeout_error);
 }
 
+// After a silence or a stuck lock, a large request gives up its place, and continues as a small one. A small request
+// may have met the lock of a large one. It then queues with those, or they could keep its key until it times out.
+void CrossShardCommands::handle_stall(Session& session, Request& request) {
+  if (flow_.is_large(session.id())) {
+    flow_.end(session.id());
+    ++request.setbacks;
+  } else if (request.setbacks < kSetbacksMax && flow_.queue_with_rival(session, request.plan)) {
+    stop_timeout(request);
+    ++request.setbacks;
+  }
+}
+
+// A shard's values exceed the allowance. A shard of release 0.6.0 does not say by how much.
+bool CrossShardCommands::fetch_more(Session& session, Request& request) {
+  constexpr std::uint64_t kGuessedGrowth = 8;
+  const std::uint64_t bytes_max = request.plan.fetched_bytes_max(*state_.store());
+  if (request.allowance >= bytes_max) return handle_too_large(session, request);
+  const Attempts::Attempt& attempt = attempts_.at(*request.attempt);
+  const std::uint64_t each =
+      attempt.refusal_bytes > request.allowance ? attempt.refusal_bytes : kGuessedGrowth * request.allowance;
+  std::uint64_t bytes = 0;
+  for (const auto& [shard, part] : attempt.parts) bytes += part.request.fetch ? each : 0;
+  const FlowControl::Size size{FlowControl::request_bytes(session, session.parser.arguments()),
+                               std::min(bytes, bytes_max) + request.conditions.sent_bytes()};
+  flow_.measured(session, request.plan, size, request.allowance);
+  stop_timeout(request);
+  return retry(session, request, 0, kLockedError);
+}
+
 bool CrossShardCommands::handle_too_large(Session& session, Request& request) {
+  flow_.end(session.id());  // an attempt with a guide may be small
   const bool may_narrow = request.plan.form != Form::kGather &&
                           request.filter.choose_next_guide(*request.command, session.parser.arguments());
   return may_narrow ? retry(session, request, 0, kTooLargeError) : fail(session, request, kTooLargeError);
@@ -308,7 +373,7 @@ bool CrossShardCommands::handle_too_large(Session& session, Request& request) {
 
 // The request is dispatched again from the start, because its slots or this node's role may have changed.
 bool CrossShardCommands::retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error) {
-  if (now_.monotonic_us >= request.give_up_us) return fail(session, request, error);
+  if (request.give_up_us != 0 && now_.monotonic_us >= request.give_up_us) return fail(session, request, error);
   end_attempt(request);
   request.wake_us = now_.monotonic_us + pause_us;
   session.hold(Hold::kShards);
@@ -394,14 +459,17 @@ bool CrossShardCommands::commit(Session& session, Request& request, Arguments ar
     if (command.is(commands::kReadonly)) append_command(request.tracked_commands, {.id = command.id}, arguments);
   }
   request.caching = session.tracking != nullptr && session.tracking->caching;
-  request.wake_us = now_.monotonic_us + kIdleAttemptMax_us;
+  // A large commit may have to wait until the log has taken the others in the window.
+  const bool is_large = flow_.is_large(session.id());
+  request.wake_us = now_.monotonic_us + (is_large ? Attempts::kPatience_us : kIdleAttemptMax_us);
   if (!writes_.propose(session, command_id, command, inner, logged)) return false;
   if (is_transaction) watched_keys_.end_transaction(session);
   if (session.writes.pending == 0) {  // it was refused
     end(session);
     return true;
   }
-  const bool withholds = withheld_.begin(session, command, plan.id, is_mset);
+  // A large MSET keeps its place in the window until its parts have arrived.
+  const bool withholds = withheld_.begin(session, command, plan.id, is_mset && !is_large);
   attempts_.mark_committing(plan.id, is_mset && !withholds);
   request.earlier_write_index = session.writes.last_index;
   request.wake_us = 0;
@@ -415,7 +483,9 @@ bool CrossShardCommands::follow_commit(Session& session, Request& request) {
   if (!session.pending.empty()) return false;
   const AttemptId id = *request.attempt;
   const Attempts::Attempt& attempt = attempts_.at(id);
-  if (request.wake_us == 0) request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempt, settings_);
+  if (request.wake_us == 0) {
+    request.wake_us = now_.monotonic_us + request.plan.delivery_patience_us(attempt, protocol_.window(), settings_);
+  }
   const bool was_applied = session.writes.last_index != request.earlier_write_index;  // rather than reported as lost
   if (was_applied && attempt.state == Attempts::State::kCommitted && request.plan.awaited_replies() != nullptr &&
       request.command->split != commands::Split::kByPair) {
@@ -458,6 +528,7 @@ void CrossShardCommands::end_attempt(Request& request) {
 void CrossShardCommands::end(const Session& session) {
   Request& request = requests_.at(session.id());
   end_attempt(request);
+  flow_.end(session.id());
   waits_.tried(session.id(), request.number);
   requests_.erase(session.id());
 }
@@ -484,6 +555,9 @@ void CrossShardCommands::turn() {
       request.wake_us = 0;
       ready_.resume(*session, Hold::kShards);
     }
+    // A client that cannot continue, for example during CLIENT PAUSE, must not hold up the others.
+    if (!ended && !request.attempt && session->held() && !session->held(Hold::kShards)) flow_.suspend(next->first);
+    if (ended) flow_.end(next->first);
     if (ended) output_.release_reply(next->first);
     if (ended) waits_.tried(next->first, request.number);
     next = ended ? requests_.erase(next) : std::next(next);

@@ -11,6 +11,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/cross_shard/cross_shard_plan.h"
 #include "server/replica/clients/cross_shard/cross_shard_waits.h"
+#include "server/replica/clients/cross_shard/flow_control.h"
 #include "server/replica/clients/cross_shard/member_filter.h"
 #include "server/replica/clients/cross_shard/request_conditions.h"
 #include "server/replica/clients/cross_shard/withheld_replies.h"
@@ -38,7 +39,7 @@ class CrossShardCommands {
 
   CrossShardCommands(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Events& events,
                      WatchedKeys& watched_keys, Idempotency& idempotency, Refusals& refusals, Writes& writes,
-                     Reads& reads, LocalCommands& local_commands, ProxiedClients& proxied);
+                     Reads& reads, LocalCommands& local_commands, ProxiedClients& proxied, FlowControl& flow);
 
   // Returns true if this node leads, and the request of a proxied client has to run on all shards, as DBSIZE does.
   // At the main port, only a flush that drops search indexes does.
@@ -71,13 +72,15 @@ class CrossShardCommands {
     std::uint64_t number = 0;  // on its connection
     const commands::Command* command = nullptr;
     bool silent = false;
-    std::uint64_t give_up_us = 0;
-    std::uint64_t wake_us = 0;  // when to try again, or to give up an attempt that the session does not continue
-    bool blocks = false;        // it has an entry in `waits_`
-    bool general_info = false;  // it is answered without the keyspace section if a shard does not answer
+    std::uint64_t give_up_us = 0;  // 0 while it waits for FlowControl, whose time does not count
+    std::uint64_t wake_us = 0;     // when to try again, or to give up an attempt that the session does not continue
+    bool blocks = false;           // it has an entry in `waits_`
+    bool general_info = false;     // it is answered without the keyspace section if a shard does not answer
     std::uint32_t read_failures = 0;
-    bool contended = false;    // an attempt has met a lock, so the next ones wait for their locks
-    bool met_silence = false;  // a shard has not answered an attempt that did not wait for locks
+    bool contended = false;       // an attempt has met a lock, so the next ones wait for their locks
+    bool met_silence = false;     // a shard has not answered an attempt that did not wait for locks
+    std::uint64_t allowance = 0;  // of its attempt (FlowControl)
+    std::uint32_t setbacks = 0;   // how often a silence or a stuck lock has made it join or leave the large requests
     Findings findings = {};
     Query query = {};
     MemberFilter filter = {};
@@ -104,10 +107,15 @@ class CrossShardCommands {
            !covers_all_slots(attempts_.at(*request.attempt), state_.store()->shards().slots);
   }
   [[nodiscard]] MemberFilter::Verdict check_values(const Session& session, Request& request);
+  // Ends the attempt if the request has to wait, and the request if it is refused.
+  [[nodiscard]] FlowControl::Admission admit(Session& session, Request& request, Arguments arguments);
+  static void stop_timeout(Request& request);
   bool start(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
   void plan_blocking(const Session& session, Request& request);
   bool commit_blocking(Session& session, Request& request, Arguments arguments, const RequestKeys& keys);
   bool handle_refusal(Session& session, Request& request, std::optional<StepOutcome> refusal);
+  void handle_stall(Session& session, Request& request);
+  bool fetch_more(Session& session, Request& request);
   bool handle_too_large(Session& session, Request& request);
   bool retry(Session& session, Request& request, std::uint64_t pause_us, std::string_view error);
   bool commit(Session& session, Request& request, Arguments arguments);
@@ -148,6 +156,7 @@ class CrossShardCommands {
   Writes& writes_;
   Reads& reads_;
   LocalCommands& local_commands_;
+  FlowControl& flow_;
   CrossShardWaits waits_;
   WithheldReplies withheld_{state_, attempts_, output_, events_};
   std::map<SessionId, Request> requests_;

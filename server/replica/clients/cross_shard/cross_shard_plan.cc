@@ -154,7 +154,13 @@ CrossShardPlan CrossShardPlan::of(const Session& session, const Command& command
   return plan;
 }
 
-Attempts::Requests CrossShardPlan::requests(const store::Store& store, std::uint32_t db, bool wait) const {
+std::uint64_t CrossShardPlan::fetched_bytes_max(const store::Store& store) const {
+  constexpr std::uint64_t kBeyondAnyMemory = std::uint64_t{1} << 40;
+  return split ? kBeyondAnyMemory : cross_shard_max_bytes(store);
+}
+
+Attempts::Requests CrossShardPlan::requests(const store::Store& store, std::uint32_t db, bool wait,
+                                            std::uint64_t allowance) const {
   const bool locks = takes_locks();
   const ShardStep::Type lock_free = form == Form::kQuery ? ShardStep::Type::kQuery : ShardStep::Type::kRead;
   Attempts::Requests requests;
@@ -165,10 +171,10 @@ Attempts::Requests CrossShardPlan::requests(const store::Store& store, std::uint
         !is_own && (form == Form::kRead || form == Form::kGather || (form == Form::kMixed && !share.fetch.empty()));
     requests[shard] = {.type = locks ? ShardStep::Type::kLock : lock_free,
                        .scope = lock_scope_of(reach),
-                       .wait = locks && wait,
+                       .wait = locks ? wait : fetches,
                        .fetch = fetches,
                        .db = db,
-                       .max_bytes = cross_shard_max_bytes(store),
+                       .max_bytes = std::min(allowance, fetched_bytes_max(store)),
                        .keys = share.keys,
                        .slots = share.slots,
                        .watched = share.watched,
@@ -185,11 +191,12 @@ const ReplyLayout* CrossShardPlan::awaited_replies() const {
 
 // Each shard must first receive, log and apply its share, so a large request gets more time. A shard may also have to
 // elect another leader first.
-std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& attempt, const Settings& settings) const {
-  constexpr std::uint64_t kSlowestBytesPerUs = 2;
+std::uint64_t CrossShardPlan::delivery_patience_us(const Attempts::Attempt& attempt, const LinkWindow& window,
+                                                   const Settings& settings) const {
   std::uint64_t bytes = fetched_bytes(attempt) + (mixed ? mixed->steps.size() : 0);
   for (const auto& [shard, part] : attempt.parts) bytes += split ? split->commands_of(shard).size() : 0;
-  return Group::kDoubtAfter_us + failover_us(settings) + bytes / kSlowestBytesPerUs;
+  return Group::kDoubtAfter_us + failover_us(settings) +
+         std::max(bytes / LinkWindow::kSlowestBytesPerUs, window.delay_us());
 }
 
 void CrossShardPlan::join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context,

@@ -57,12 +57,16 @@ struct CrossShardPlan {
                                          bool may_read, const std::vector<ShardId>& all, const ShardNetwork& network);
 
   [[nodiscard]] bool takes_locks() const { return form >= Form::kSplit; }
-  // Returns the first request to each shard.
-  [[nodiscard]] Attempts::Requests requests(const store::Store& store, std::uint32_t db, bool wait) const;
+  // Returns the first request to each shard. It fetches at most `allowance` bytes from each.
+  [[nodiscard]] Attempts::Requests requests(const store::Store& store, std::uint32_t db, bool wait,
+                                            std::uint64_t allowance) const;
+  // Returns the most that the request may fetch. The replies of a split read have no limit.
+  [[nodiscard]] std::uint64_t fetched_bytes_max(const store::Store& store) const;
   // Returns where the replies are if the client's reply needs those of other shards after the commit, or else null.
   [[nodiscard]] const ReplyLayout* awaited_replies() const;
   // Returns how long a committed request waits for the other shards.
-  [[nodiscard]] std::uint64_t delivery_patience_us(const Attempts::Attempt& attempt, const Settings& settings) const;
+  [[nodiscard]] std::uint64_t delivery_patience_us(const Attempts::Attempt& attempt, const LinkWindow& window,
+                                                   const Settings& settings) const;
   // Runs this shard's share of a split read, and writes the reply that it makes with those in the attempt's answers.
   void join_read(const Attempts::Attempt& attempt, ShardId self, commands::Context& context, Group& group) const;
 };

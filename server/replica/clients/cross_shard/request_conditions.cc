@@ -167,11 +167,20 @@ void RequestConditions::add_command(const Command& command, Arguments arguments,
         !is_transaction_ && (command.growth == commands::Growth::kOverwrites || copies_value(command));
   }
 
+  // A script may copy any of its keys. Only strings count, because a script seldom uses the whole of a collection.
+  if (commands::is_script_call(command) && shards.size() > 1) {
+    for (const std::string_view name : commands::distinct_keys(command, arguments)) {
+      const store::Key* const key = store.peek(db, name);
+      if (key != nullptr && key->is_string()) sent_bytes_ += key->string_size();
+    }
+  }
+
   // These commands add nothing to a single shard, so they have no demand.
   if ((!copies_value(command) && command.split != commands::Split::kMove) || shards.size() < 2) return;
   Share& target = shares_[owner_of(arguments[2])];
   const std::uint64_t bytes = moved_bytes(store, db, command, arguments);
   target.needs_memory = target.needs_memory || !planted::is(planted::Bug::kConsentUnchecked);
+  if (owner_of(arguments[2]) != self) sent_bytes_ += bytes;
   target.conditions.bytes += bytes;
   target.conditions.required_bytes += bytes;
 }

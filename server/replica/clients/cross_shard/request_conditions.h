@@ -35,6 +35,8 @@ class RequestConditions {
   [[nodiscard]] static RequestConditions of_abort(const Session& session, const CrossShardPlan& plan, ShardId id_shard);
 
   void add_to(Attempts::Requests& requests) const;
+  // Returns an estimate of this shard's values that the commit will send to others.
+  [[nodiscard]] std::uint64_t sent_bytes() const { return sent_bytes_; }
   // Returns true if the consents show that a shard cannot run the scripts that the plan gives it.
   [[nodiscard]] static bool rejects_scripts(const CrossShardPlan& plan, const Attempts::Attempt& attempt);
   // Adds the consents to the plan of the commit.
@@ -52,6 +54,7 @@ class RequestConditions {
   void name_id(const Session& session, ShardId id_shard);
 
   std::uint64_t fingerprint_ = 0;
+  std::uint64_t sent_bytes_ = 0;
   ShardId id_shard_ = store::kNoShard;
   bool is_transaction_ = false;
   bool has_script_ = false;

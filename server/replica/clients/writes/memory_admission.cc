@@ -13,19 +13,6 @@ using commands::Command;
 using commands::CommandId;
 using commands::MemoryDemand;
 
-namespace {
-
-Group::Admission admit_and_reserve(ClientBudget& budget, Refusals& refusals, Session& session, const Command& command,
-                                   std::uint64_t bytes, std::uint64_t reply_bytes) {
-  if (bytes + reply_bytes <= ClientBudget::kSmallBytes) return Group::Admission::kPropose;
-  const Group::Admission admission = budget.admit_write(session, bytes, reply_bytes);
-  if (admission == Group::Admission::kRefuse) refusals.refuse(session, &command, ClientBudget::kRequestError);
-  if (admission == Group::Admission::kPropose) budget.reserve(session, bytes + reply_bytes);
-  return admission;
-}
-
-}  // namespace
-
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer,
                                  ClientBudget& budget)
     : host_(services.host),
@@ -140,35 +127,13 @@ Group::Admission MemoryAdmission::admit_transient(Session& session, const Comman
   }
   if (session.proxy.session != nullptr && reply_bytes <= store::SessionTable::kReplyMax)
     reply_bytes *= 2;  // it is stored
-  const std::uint64_t bytes = Pipeline::fits(size) ? 0 : size + size / 2 + kBytesPerArgument * arguments.size();
-  return admit_and_reserve(budget_, refusals_, session, command, bytes + 4 * waiter_bytes, reply_bytes);
-}
-
-Group::Admission MemoryAdmission::admit_cross_shard(Session& session, const Command& command, Arguments arguments) {
-  constexpr std::uint64_t kCopiesOfRequest = 8;  // in the plan, the locks, the decision and the messages
-  constexpr std::uint64_t kFetchedBytes = std::uint64_t{4} << 20;  // a guess, since the values are not here
-  const std::size_t size = encoded_size({}, arguments) + session.transaction.commands.size();
-  const std::uint64_t bytes = size > ClientBudget::kSmallBytes ? kCopiesOfRequest * size : 0;
-  if (bytes > group_.machine_memory().budget()) {
-    refusals_.refuse(session, &command, ClientBudget::kRequestError);
-    return Group::Admission::kRefuse;
-  }
-  if (command.is(commands::kBlocking)) return Group::Admission::kPropose;  // it would keep its reservation
-  const bool fetches = command.id == CommandId::kExec ? !session.transaction.writes
-                                                      : command.is(commands::kReadonly) && command.range.first != 0;
-  return admit_and_reserve(budget_, refusals_, session, command, bytes,
-                           estimate(session, command, arguments) + (fetches ? kFetchedBytes : 0));
-}
-
-// The transaction's estimate is raised, so that its next attempt reserves the memory before it takes any lock.
-bool MemoryAdmission::admit_replies_of_shards(Session& session, const Command& command, std::uint64_t bytes) {
-  constexpr std::uint64_t kCopiesOfReply = 3;  // in the message, the attempt and the client's output
-  constexpr std::uint64_t kCopiesInLog = 4;    // a proxy's session stores the reply through a log entry
-  bytes *= kCopiesOfReply + (session.proxy.session != nullptr ? kCopiesInLog : 0);
-  if (command.id != CommandId::kExec || bytes <= session.transaction.reply_bytes) return true;
-  session.transaction.reply_bytes += bytes;
-  session.budget.turn = BudgetUse::Turn::kNone;  // a last try would refuse it, but it can wait
-  return admit_and_reserve(budget_, refusals_, session, command, 0, bytes) == Group::Admission::kPropose;
+  const std::uint64_t bytes =
+      4 * waiter_bytes + (Pipeline::fits(size) ? 0 : size + size / 2 + kBytesPerArgument * arguments.size());
+  if (bytes + reply_bytes <= ClientBudget::kSmallBytes) return Group::Admission::kPropose;
+  const Group::Admission admission = budget_.admit_write(session, bytes, reply_bytes);
+  if (admission == Group::Admission::kRefuse) refusals_.refuse(session, &command, ClientBudget::kRequestError);
+  if (admission == Group::Admission::kPropose) budget_.reserve(session, bytes + reply_bytes);
+  return admission;
 }
 
 }  // namespace redraft::replica

@@ -38,12 +38,6 @@ class MemoryAdmission {
   // the write may be proposed.
   [[nodiscard]] Group::Admission admit_transient(Session& session, const commands::Command& command,
                                                  Arguments arguments, std::size_t size);
-  // The same for a request that is about to ask other shards.
-  [[nodiscard]] Group::Admission admit_cross_shard(Session& session, const commands::Command& command,
-                                                   Arguments arguments);
-  // Reserves memory for the replies that the other shards of a transaction have announced. Returns false if the session
-  // has to wait for it.
-  [[nodiscard]] bool admit_replies_of_shards(Session& session, const commands::Command& command, std::uint64_t bytes);
   [[nodiscard]] std::uint64_t estimate(const Session& session, const commands::Command& command,
                                        Arguments arguments) const;
   [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }

@@ -76,7 +76,8 @@ Attempts::Obstacle Attempts::obstacle_to(ShardId shard, const ShardStep& request
 
 void Attempts::send_unanswered(Attempt& attempt) {
   ensure(attempt.state == State::kAsking, "no request is sent once a round has ended");
-  attempt.repeat_at_us = channel_.now_us() + std::min(attempt.patience_us * 3 / 10, kRequestRepeatMax_us);
+  const std::uint64_t repeat_us = attempt.patience_us * (window_.contains(attempt.owner) ? 6 : 3) / 10;
+  attempt.repeat_at_us = channel_.now_us() + std::min(repeat_us, kRequestRepeatMax_us);
   Obstacle greatest = Obstacle::kNone;
   for (const auto& [shard, part] : attempt.parts) {
     if (!part.answer) greatest = std::max(greatest, part.obstacle);
@@ -128,10 +129,11 @@ void Attempts::answered(ShardId from, ShardStep answer) {
   if (answer.type != answer_type_of(part->second.request.type)) return;
   if (answer.type == ShardStep::Type::kConfirmed && answer.last != part->second.request.last) return;  // of round one
   if (answer.type == ShardStep::Type::kGrant && note_grant(from, part->second, answer)) {
-    // Only an attempt that holds nothing may keep asking.
+    // Only an attempt that holds nothing, not even a place in the window, may keep asking.
     const auto is_sent_elsewhere = [from](const auto& one) { return one.first != from && one.second.sent; };
     attempt.refusal = StepOutcome::kBusy;
-    if (std::ranges::none_of(attempt.parts, is_sent_elsewhere)) return;
+    attempt.met_stuck_lock = true;
+    if (std::ranges::none_of(attempt.parts, is_sent_elsewhere) && !window_.contains(attempt.owner)) return;
   }
   const bool skips_own_lock =
       planted::is(planted::Bug::kCommitWithoutLock) && from == answer.id.shard && answer.outcome == StepOutcome::kBusy;
@@ -139,6 +141,7 @@ void Attempts::answered(ShardId from, ShardStep answer) {
     attempt.refusal = answer.outcome;
     attempt.refusal_reply = std::move(answer.data);
     attempt.refusal_token = answer.token;
+    attempt.refusal_bytes = answer.max_bytes;
     return settle(attempt, State::kRefused);
   }
   part->second.answer = std::move(answer);
@@ -161,6 +164,13 @@ bool Attempts::note_grant(ShardId from, const Part& part, const ShardStep& grant
     stuck_until_us_.erase({from, digest_of_lock_request(part.request)});
   }
   return is_stuck;
+}
+
+bool Attempts::is_overdue(const Attempt& attempt) const {
+  if (channel_.now_us() < attempt.silent_at_us) return false;
+  const auto is_lost = [this](const auto& one) { return !is_answered(one) && !channel_.reaches(one.first); };
+  return channel_.now_us() >= attempt.silent_at_us + attempt.delay_us || attempt.refusal != StepOutcome::kOk ||
+         std::ranges::any_of(attempt.parts, is_lost);
 }
 
 // An attempt that has only been told of a stuck lock ends as refused.
@@ -204,7 +214,8 @@ void Attempts::turn() {
   }
   for (auto& [id, attempt] : attempts_) {
     if (attempt.state != State::kAsking) continue;
-    if (channel_.now_us() >= attempt.silent_at_us) {
+    attempt.delay_us = std::max(attempt.delay_us, window_.delay_us());
+    if (is_overdue(attempt)) {
       time_out(attempt);
     } else if (channel_.now_us() >= attempt.repeat_at_us) {
       send_unanswered(attempt);

@@ -12,6 +12,7 @@
 #include "server/replica/session_id.h"
 #include "server/replica/shards/commit/coordinator.h"
 #include "server/replica/shards/commit/step_channel.h"
+#include "server/replica/shards/link/link_window.h"
 
 namespace redraft::replica {
 
@@ -54,19 +55,24 @@ class Attempts {
     StepOutcome refusal = StepOutcome::kOk;
     std::string refusal_reply = {};   // with kUnacceptable: what the client gets
     std::uint64_t refusal_token = 0;  // if that is the reply of an earlier run: its fencing token
+    std::uint64_t refusal_bytes = 0;  // with kTooLarge: the answer's `max_bytes`
+    bool met_stuck_lock = false;
     std::map<ShardId, Part> parts = {};
     std::uint64_t patience_us = 0;
     std::uint64_t repeat_at_us = 0;
     std::uint64_t silent_at_us = 0;
+    std::uint64_t delay_us = 0;  // the longest LinkWindow::delay_us during the attempt
     bool defer_parts = false;
     std::set<ShardId> paused = {};  // the shards that were asked to pause their locks for a count
   };
 
-  Attempts(StepChannel& channel, Coordinator& coordinator) : channel_(channel), coordinator_(coordinator) {}
+  Attempts(StepChannel& channel, Coordinator& coordinator, const LinkWindow& window)
+      : channel_(channel), coordinator_(coordinator), window_(window) {}
 
   // Sends the requests. Requests with `wait` are sent one after the other in ascending order of the shards, so that an
   // attempt waits at a shard only while it holds no lock at a higher one. This rules out deadlocks. The attempt
-  // ends as kSilent when no answer has come for `patience_us`.
+  // ends as kSilent when no answer has come for `patience_us`. Shards that are reachable also get the time that the
+  // large requests in the window may take.
   [[nodiscard]] AttemptId begin(SessionId owner, Requests requests, std::uint64_t patience_us = kPatience_us);
   // Starts the next round of an attempt that has taken no locks.
   void ask_again(const AttemptId& id, Requests requests);
@@ -92,12 +98,14 @@ class Attempts {
   [[nodiscard]] Obstacle obstacle_to(ShardId shard, const ShardStep& request) const;
   // Updates the obstacles. Returns true if the request was refused because of a stuck lock.
   [[nodiscard]] bool note_grant(ShardId from, const Part& part, const ShardStep& grant);
+  [[nodiscard]] bool is_overdue(const Attempt& attempt) const;
   void time_out(Attempt& attempt);
   void send_unanswered(Attempt& attempt);
   void settle(Attempt& attempt, State state);
 
   StepChannel& channel_;
   Coordinator& coordinator_;
+  const LinkWindow& window_;
   std::map<AttemptId, Attempt> attempts_;
   std::vector<SessionId> changed_;
   std::set<ShardId> silent_;  // the shards that have not answered any request for a lock since one has timed out

@@ -44,6 +44,7 @@ class CommitProtocol final : private ShardStepListener {
   [[nodiscard]] WritePauses& pauses() { return pauses_; }
   [[nodiscard]] const RemoteReads& remote_reads() const { return remote_reads_; }
   [[nodiscard]] RemoteQueries& remote_queries() { return remote_queries_; }
+  [[nodiscard]] LinkWindow& window() { return window_; }
   [[nodiscard]] Attempts& attempts() { return attempts_; }
   [[nodiscard]] const Attempts& attempts() const { return attempts_; }
   [[nodiscard]] const ShardNetwork& network() const { return network_; }
@@ -64,7 +65,8 @@ class CommitProtocol final : private ShardStepListener {
   RemoteQueries remote_queries_{group_, channel_, pauses_};
   KeyWaits key_waits_{group_, channel_};
   Coordinator coordinator_{group_, channel_};
-  Attempts attempts_{channel_, coordinator_};
+  LinkWindow window_;
+  Attempts attempts_{channel_, coordinator_, window_};
   SlotMover mover_;
   std::uint64_t term_ = 0;  // the term in which the roles act, or 0
   std::uint64_t lock_changes_ = 0;

@@ -38,8 +38,61 @@ bool encode_fetched_key(commands::Context& context, const store::Key& key, const
     return true;
   }
   if (key.object() != nullptr && key.object()->memory() / kMemoryPerEncodedByte > max_bytes) return false;
+  if (key.is_string() && key.string_size() > max_bytes) return false;
   commands::encode_key(context.store, context.db, key.name(), &key, to, context.breather);
   return true;
+}
+
+// Returns nothing if the values take more than the step's `max_bytes`.
+std::optional<std::string> encode_values(Group& group, const ShardStep& step, const FetchRequest& request) {
+  const bool is_read = step.type == ShardStep::Type::kRead;
+  std::string unused;
+  resp::Writer writer(unused, resp::Writer::Protocol::kResp2);
+  Random random(0);
+  commands::Context context = group.state().context(writer, random);
+  const commands::Excerpt of_any_key{.whole_types = request.whole_types};
+  store::Encoder values;
+  store::Steps steps(context.breather);
+  for (context.db = 0; context.db < context.store.database_count(); ++context.db) {
+    if ((is_read && context.db != step.db) || context.store.counts(context.db).keys == 0) continue;
+    for (const std::string& name : step.keys) {
+      steps.step();
+      const auto listed = request.excerpts.find(name);
+      const bool is_listed = listed != request.excerpts.end();
+      const store::Key* const key =
+          is_listed || request.whole_types != 0 ? context.store.find(context.db, name) : nullptr;
+      if (key == nullptr) continue;
+      const commands::Excerpt& excerpt = is_listed ? listed->second : of_any_key;
+      if (!encode_fetched_key(context, *key, excerpt, step.max_bytes, values) || values.size() > step.max_bytes) {
+        return std::nullopt;
+      }
+    }
+  }
+  return values.take();
+}
+
+std::uint64_t memory_of_fetched_keys(const store::Store& store, const ShardStep& step) {
+  std::uint64_t bytes = 0;
+  for (std::uint32_t db = 0; db < store.database_count(); ++db) {
+    if ((step.type == ShardStep::Type::kRead && db != step.db) || store.counts(db).keys == 0) continue;
+    for (const std::string& name : step.keys) bytes += memory_of_key(store, db, name);
+  }
+  return bytes;
+}
+
+// Returns the size of the strings that an MGET would copy. Many clients may ask for large ones at once.
+std::uint64_t bytes_of_mget(const store::Store& store, std::uint32_t db, const FetchRequest& request) {
+  std::uint64_t bytes = 0;
+  CommandReader reader(request.commands);
+  std::vector<std::string_view> words;
+  for (CommandHeader header; reader.next(header, words);) {
+    if (commands::find_command(header.id)->name != "mget") continue;
+    for (const std::string_view name : std::span(words).subspan(1)) {
+      const store::Key* const key = store.peek(db, name);
+      if (key != nullptr && key->is_string()) bytes += key->string_size();
+    }
+  }
+  return bytes;
 }
 
 }  // namespace
@@ -57,36 +110,26 @@ bool FetchRequest::well_formed() const {
   return !reader.malformed();
 }
 
-std::optional<std::string> fetch_values(Group& group, const ShardStep& step) {
+void fetch_values(Group& group, const ShardStep& step, ShardStep& answer) {
+  const auto refuse = [&](std::uint64_t bytes) {
+    answer.outcome = StepOutcome::kTooLarge;
+    answer.max_bytes = std::max(bytes, step.max_bytes + 1);
+  };
+  const store::Store& store = *group.state().store();
   const std::optional<FetchRequest> request =
       step.data.empty() ? FetchRequest{.whole_types = commands::kAllTypes} : store::decode<FetchRequest>(step.data);
-  if (!request) return std::nullopt;
-  const bool is_read = step.type == ShardStep::Type::kRead;
-  if (is_read && !request->commands.empty()) return answer_reads(group, step.db, *request);
-
-  std::string unused;
-  resp::Writer writer(unused, resp::Writer::Protocol::kResp2);
-  Random random(0);
-  commands::Context context = group.state().context(writer, random);
-  const commands::Excerpt of_any_key{.whole_types = request->whole_types};
-  store::Encoder values;
-  store::Steps steps(context.breather);
-  for (context.db = 0; context.db < context.store.database_count(); ++context.db) {
-    if ((is_read && context.db != step.db) || context.store.counts(context.db).keys == 0) continue;
-    for (const std::string& name : step.keys) {
-      steps.step();
-      const auto listed = request->excerpts.find(name);
-      const bool is_listed = listed != request->excerpts.end();
-      const store::Key* const key =
-          is_listed || request->whole_types != 0 ? context.store.find(context.db, name) : nullptr;
-      if (key == nullptr) continue;
-      const commands::Excerpt& excerpt = is_listed ? listed->second : of_any_key;
-      if (!encode_fetched_key(context, *key, excerpt, step.max_bytes, values) || values.size() > step.max_bytes) {
-        return std::nullopt;
-      }
-    }
+  if (!request) return refuse(step.max_bytes * 2);
+  if (step.type != ShardStep::Type::kRead || request->commands.empty()) {
+    std::optional<std::string> values = encode_values(group, step, *request);
+    if (!values) return refuse(memory_of_fetched_keys(store, step));
+    answer.data = std::move(*values);
+    return;
   }
-  return values.take();
+  const std::uint64_t max_bytes = step.wait ? step.max_bytes : UINT64_MAX;
+  if (const std::uint64_t bytes = bytes_of_mget(store, step.db, *request); bytes > max_bytes) return refuse(bytes);
+  std::string replies = answer_reads(group, step.db, *request);
+  if (replies.size() > max_bytes) return refuse(replies.size());
+  answer.data = std::move(replies);
 }
 
 std::uint64_t memory_of_key(const store::Store& store, std::uint32_t db, std::string_view name) {

@@ -27,9 +27,9 @@ struct FetchRequest {
   [[nodiscard]] bool well_formed() const;
 };
 
-// Encodes what a kLock asks for in all databases, or a kRead in its own. Returns nothing if the values take more than
-// the step's `max_bytes`, or if the request is malformed.
-[[nodiscard]] std::optional<std::string> fetch_values(Group& group, const ShardStep& step);
+// Gives `answer` what a kLock asks for in all databases, or a kRead in its own. The outcome becomes kTooLarge if the
+// values take more than the step's `max_bytes`, or if the request is malformed.
+void fetch_values(Group& group, const ShardStep& step, ShardStep& answer);
 
 // Runs the context's command, which only reads, unless it is known to crash nodes.
 void run_guarded_read(commands::Context& context, Group& group);

@@ -241,11 +241,7 @@ void Participant::grant(const ShardStep& request, StepOutcome outcome, std::stri
     if (request.type == ShardStep::Type::kImport && request.wait)
       answer.consent = channel_.consent_for(request.id.shard);
   }
-  if (answer.outcome == StepOutcome::kOk && request.fetch) {
-    std::optional<std::string> values = fetch_values(group_, request);
-    if (values) answer.data = std::move(*values);
-    if (!values) answer.outcome = StepOutcome::kTooLarge;
-  }
+  if (answer.outcome == StepOutcome::kOk && request.fetch) fetch_values(group_, request, answer);
   channel_.store().rewind(0);
   channel_.send(request.id.shard, answer);
 }

@@ -100,11 +100,7 @@ bool RemoteReads::try_read(const ShardStep& step, bool may_confirm) {
     answer.watched = describe_for_watch(channel_.store(), step.keys, step.db, clock_ms, group_.state().applied().value);
     answer.last = may_confirm && values_predate(step) && confirm(answer.watched) == StepOutcome::kOk;
   }
-  if (answer.outcome == StepOutcome::kOk && step.fetch) {
-    std::optional<std::string> values = fetch_values(group_, step);
-    if (values) answer.data = std::move(*values);
-    if (!values) answer.outcome = StepOutcome::kTooLarge;
-  }
+  if (answer.outcome == StepOutcome::kOk && step.fetch) fetch_values(group_, step, answer);
   channel_.send(step.id.shard, answer);
   return true;
 }

@@ -48,7 +48,8 @@ class StepChannel {
   void send(ShardId to, const ShardStep& step);
   // Like `send`, for a small step that must not overtake the large ones.
   void send_after_large(ShardId to, const ShardStep& step) { send_on(ShardChannel::kImport, to, step); }
-  // Returns true if a large step has been sent, and may not have arrived yet. Callers ask in order not to build it again.
+  // Returns true if a large step has been sent, and may not have arrived yet. Callers ask in order not to build it
+  // again.
   [[nodiscard]] bool is_in_transit(ShardId to, const AttemptId& id, ShardStep::Type type) const {
     return in_transit_.contains({to, id, type});
   }

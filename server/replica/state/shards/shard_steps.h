@@ -30,7 +30,7 @@ enum class StepOutcome : std::uint8_t {
   kForeign,      // the shard does not serve a key
   kChanged,      // a watched key has changed, or if `data` is not empty, that is not known
   kOutOfMemory,  // the shard has reached maxmemory
-  kTooLarge,     // the values exceed cross-shard-max-bytes
+  kTooLarge,     // the values exceed the request's `max_bytes`; if the answer's is greater, it estimates their size
   // The shard can never accept this import, and `data` says why. For a lock with LockConditions, `data` is the client's
   // reply.
   kUnacceptable,
@@ -112,7 +112,7 @@ struct ShardStep {
     kFinished,   // answers kUnlock: data: the replies of the part's commands, if they are still known
     kAsk,        // index: a participant asks for the decision on its lock
     kRead,       // db, keys, fetch, max_bytes, watched: a state of the receiver from before the read began,
-                 // data: a FetchRequest
+                 // data: a FetchRequest, wait: max_bytes also limits the replies of its commands
     kValues,     // answers kRead and the last three types: outcome, watched, data: values, last: they are confirmed
     kConfirm,    // watched, last: it belongs to the second round. With a wider scope, see remote_queries.h
     kConfirmed,  // answers kConfirm: outcome, last: as in the request
