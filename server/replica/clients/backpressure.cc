@@ -12,8 +12,7 @@ constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 
 }  // namespace
 
-Backpressure::Backpressure(const ClientServices& services)
-    : settings_(services.settings), host_(services.host), group_(services.group), sessions_(services.sessions) {}
+Backpressure::Backpressure(const ClientServices& services) : ClientComponent(services) {}
 
 void Backpressure::hold_for_log(Session& session) {
   session.hold(Hold::kBackpressure);

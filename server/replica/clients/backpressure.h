@@ -10,7 +10,7 @@ namespace redraft::replica {
 
 // Stops parsing a client's requests while the log pipeline is full (Hold::kBackpressure), or while the client does not
 // read its replies (Hold::kSlowReader). See the architecture, "Backpressure".
-class Backpressure {
+class Backpressure : private ClientComponent {
  public:
   // A client's next request waits while more than this many bytes of its replies are unsent, regardless of the total
   // over all clients. A single reply may still be of any length.
@@ -51,11 +51,6 @@ class Backpressure {
   }
 
  private:
-  const Settings& settings_;
-  Host& host_;
-  Group& group_;
-  Sessions& sessions_;
-
   std::deque<SessionId> waiting_;  // the sessions that wait for space in the log pipeline, oldest first
 };
 

@@ -86,13 +86,9 @@ bool is_in_flight(const Session& session, std::uint64_t request) {
 }  // namespace
 
 ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand& running, Closer& closer)
-    : host_(services.host),
-      group_(services.group),
+    : ClientComponent(services),
       shard_links_(services.peers.shard_links()),
       machine_(services.group.machine_memory()),
-      statistics_(services.statistics),
-      now_(services.now),
-      sessions_(services.sessions),
       running_(running),
       closer_(closer) {}
 

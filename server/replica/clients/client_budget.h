@@ -16,7 +16,7 @@ namespace redraft::replica {
 // Shares MachineMemory::budget among this node's clients (docs/internals/decisions/0038-memory-budget.md). Small
 // requests and replies always pass. Large ones pass while much of the budget is free, and otherwise wait for their turn
 // (Hold::kBudget). While some wait, the clients that hold memory and make no progress are closed.
-class ClientBudget {
+class ClientBudget : private ClientComponent {
  public:
   using Admission = Group::Admission;
   static constexpr std::size_t kSmallBytes = std::size_t{32} << 10;
@@ -89,13 +89,8 @@ class ClientBudget {
   void evict_largest();
   void evict(Session& session);
 
-  Host& host_;
-  Group& group_;
   const ShardLinks& shard_links_;
   MachineMemory& machine_;
-  Statistics& statistics_;
-  const Time& now_;
-  Sessions& sessions_;
   const RunningCommand& running_;
   Closer& closer_;
 

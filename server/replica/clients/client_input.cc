@@ -21,11 +21,7 @@ constexpr std::size_t kDispatchedPerTurn = std::size_t{256} << 10;
 ClientInput::ClientInput(const ClientServices& services, Closer& closer, ReadyQueue& ready, LeaderWait& leader_wait,
                          Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher,
                          ClientBudget& budget)
-    : host_(services.host),
-      group_(services.group),
-      statistics_(services.statistics),
-      now_(services.now),
-      output_(services.output),
+    : ClientComponent(services),
       closer_(closer),
       ready_(ready),
       leader_wait_(leader_wait),

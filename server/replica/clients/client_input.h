@@ -17,7 +17,7 @@ namespace redraft::replica {
 
 // Parses the bytes that the host reads from clients, and passes each request to the dispatcher. A session's input stays
 // unparsed while the session is held.
-class ClientInput {
+class ClientInput : private ClientComponent {
  public:
   ClientInput(const ClientServices& services, Closer& closer, ReadyQueue& ready, LeaderWait& leader_wait,
               Backpressure& backpressure, MemoryAdmission& memory, Scripts& scripts, Dispatcher& dispatcher,
@@ -39,11 +39,6 @@ class ClientInput {
   [[nodiscard]] bool skip_request(Session& session);
   void close_on_error(Session& session, std::string_view why);
 
-  Host& host_;
-  Group& group_;
-  Statistics& statistics_;
-  const Time& now_;
-  ClientOutput& output_;
   Closer& closer_;
   ReadyQueue& ready_;
   LeaderWait& leader_wait_;

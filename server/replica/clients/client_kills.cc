@@ -18,15 +18,7 @@ constexpr std::string_view kKillNotLogged =
 
 ClientKills::ClientKills(const ClientServices& services, OwnChanges& own_changes, Users& users, Closer& closer,
                          ReadyQueue& ready)
-    : host_(services.host),
-      group_(services.group),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
-      own_changes_(own_changes),
-      users_(users),
-      closer_(closer),
-      ready_(ready) {}
+    : ClientComponent(services), own_changes_(own_changes), users_(users), closer_(closer), ready_(ready) {}
 
 bool ClientKills::concerns_logins(const KillScope& scope) const {
   if (group_.raft() == nullptr || group_.removed()) return false;

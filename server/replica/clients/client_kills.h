@@ -16,7 +16,7 @@ namespace redraft::replica {
 
 // Carries a CLIENT KILL to the clients that its own node cannot close: those on other nodes, and proxied ones that are
 // between two leaders (docs/internals/decisions/0042-revocations.md).
-class ClientKills {
+class ClientKills : private ClientComponent {
  public:
   ClientKills(const ClientServices& services, OwnChanges& own_changes, Users& users, Closer& closer, ReadyQueue& ready);
 
@@ -51,11 +51,6 @@ class ClientKills {
   void send(std::uint64_t id, Unlogged& unlogged);
   void answer(const Unlogged& unlogged);
 
-  Host& host_;
-  Group& group_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   OwnChanges& own_changes_;
   Users& users_;
   Closer& closer_;

@@ -8,7 +8,7 @@
 namespace redraft::replica {
 
 ClientPause::ClientPause(const ClientServices& services, ReadyQueue& ready)
-    : group_(services.group), state_(services.state), now_(services.now), sessions_(services.sessions), ready_(ready) {}
+    : ClientComponent(services), ready_(ready) {}
 
 void ClientPause::pause(local::PauseMode mode, std::uint64_t until_monotonic_ms) {
   // When two pauses overlap, the stricter mode and the later end time apply (redis.io/commands/client-pause).

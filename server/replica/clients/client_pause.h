@@ -11,7 +11,7 @@ namespace redraft::replica {
 
 // Implements CLIENT PAUSE. A pause holds the clients of this node (Hold::kClientPause), but never traffic between nodes
 // (redis-semantics, "Node-local behaviour").
-class ClientPause {
+class ClientPause : private ClientComponent {
  public:
   ClientPause(const ClientServices& services, ReadyQueue& ready);
 
@@ -36,10 +36,6 @@ class ClientPause {
  private:
   [[nodiscard]] bool applies_to(const Session& session, const commands::Command& command) const;
 
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
   ReadyQueue& ready_;
 
   local::PauseMode mode_ = local::PauseMode::kNone;

@@ -6,8 +6,7 @@
 
 namespace redraft::replica {
 
-Closer::Closer(const ClientServices& services)
-    : host_(services.host), group_(services.group), self_(services.self), sessions_(services.sessions) {}
+Closer::Closer(const ClientServices& services) : ClientComponent(services) {}
 
 void Closer::close_after_replies(Session& session) {
   session.closing = true;

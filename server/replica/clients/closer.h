@@ -6,7 +6,7 @@ namespace redraft::replica {
 
 // Closes client connections. The host completes each close later, so a session stays valid until the host calls
 // `ClientLayer::closed`.
-class Closer {
+class Closer : private ClientComponent {
  public:
   explicit Closer(const ClientServices& services);
 
@@ -27,11 +27,6 @@ class Closer {
   void kill_all();
 
  private:
-  Host& host_;
-  Group& group_;
-  const Self& self_;
-  Sessions& sessions_;
-
   bool shutting_down_ = false;
 };
 

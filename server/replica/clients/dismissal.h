@@ -11,15 +11,10 @@ namespace redraft::replica {
 
 // Closes the clients of a node that shuts down, so that each request either gets its reply or never runs
 // (docs/internals/decisions/0035-orderly-stop.md). Proxied clients are not closed, because their proxies move them.
-class Dismissal {
+class Dismissal : private ClientComponent {
  public:
   Dismissal(const ClientServices& services, Closer& closer, BlockedClients& blocked)
-      : group_(services.group),
-        self_(services.self),
-        now_(services.now),
-        sessions_(services.sessions),
-        closer_(closer),
-        blocked_(blocked) {}
+      : ClientComponent(services), closer_(closer), blocked_(blocked) {}
 
   // From now on a client is dismissed when it is idle, and at `cutoff_us` at the latest.
   void begin(std::uint64_t cutoff_us) { cutoff_us_ = cutoff_us; }
@@ -31,10 +26,6 @@ class Dismissal {
   [[nodiscard]] bool advance(Session& session, bool withdraws);
   [[nodiscard]] bool awaits_reply(const Session& session);
 
-  Group& group_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
   Closer& closer_;
   BlockedClients& blocked_;
   std::optional<std::uint64_t> cutoff_us_;

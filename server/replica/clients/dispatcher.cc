@@ -52,11 +52,7 @@ Dispatcher::Dispatcher(const ClientServices& services, RequestChecks& checks, Re
                        MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, MemoryAdmission& memory,
                        ProxyLimits& proxy_limits, KeyRouter& key_router, ProxySessions& proxy_sessions,
                        const Handlers& handlers)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      output_(services.output),
+    : ClientComponent(services),
       checks_(checks),
       redirects_(redirects),
       min_replicas_(min_replicas),

@@ -25,7 +25,7 @@ namespace redraft::replica {
 
 // Passes a parsed request through the stages that are listed in `pass_stages`, and then to the class that handles its
 // kind (architecture, "The life of a SET").
-class Dispatcher {
+class Dispatcher : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
   struct Handlers {
@@ -74,11 +74,6 @@ class Dispatcher {
   [[nodiscard]] bool changes_count(const Session& session, const commands::Command& command, Arguments arguments) const;
   bool dispatch_migrate(Session& session, const commands::Command& command, Arguments arguments);
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  ClientOutput& output_;
   RequestChecks& checks_;
   Redirects& redirects_;
   MinReplicas& min_replicas_;

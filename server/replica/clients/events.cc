@@ -26,14 +26,7 @@ constexpr std::size_t kEventChannelKept = 4096;
 
 Events::Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
                Closer& closer, RedisReplicas& redis_replicas)
-    : group_(services.group),
-      peers_(services.peers),
-      settings_(services.settings),
-      host_(services.host),
-      statistics_(services.statistics),
-      self_(services.self),
-      now_(services.now),
-      sessions_(services.sessions),
+    : ClientComponent(services),
       running_(running),
       pubsub_(pubsub),
       tracking_(tracking),

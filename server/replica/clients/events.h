@@ -29,7 +29,7 @@ class OtherShards;
 // invalidations of client-side caches (redis-semantics, "Pub/sub, keyspace events, tracking"). If this node may have
 // missed an event, it tells tracking clients to drop their caches, and disconnects the subscribers that have no
 // guarantee (`has_guarantee`).
-class Events final : public store::Observer {
+class Events final : private ClientComponent, public store::Observer {
  public:
   Events(const ClientServices& services, const RunningCommand& running, PubSub& pubsub, Tracking& tracking,
          Closer& closer, RedisReplicas& redis_replicas);
@@ -122,14 +122,6 @@ class Events final : public store::Observer {
 
   [[nodiscard]] bool quorum_is_reachable() const;
 
-  Group& group_;
-  Peers& peers_;
-  const Settings& settings_;
-  Host& host_;
-  Statistics& statistics_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
   const RunningCommand& running_;
   PubSub& pubsub_;
   Tracking& tracking_;

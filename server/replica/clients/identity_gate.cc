@@ -38,10 +38,9 @@ bool depends_on_place(const Session& session, const commands::Command& command,
 }  // namespace
 
 IdentityGate::IdentityGate(const ClientServices& services, ReadyQueue& ready, Refusals& refusals, Closer& closer)
-    : group_(services.group),
+    : ClientComponent(services),
       fence_(services.peers.fence()),
       bootstrap_(services.peers.bootstrap()),
-      sessions_(services.sessions),
       ready_(ready),
       refusals_(refusals),
       closer_(closer) {}

@@ -16,7 +16,7 @@ namespace redraft::replica {
 // refuse all commands for data. A new leader does not know its place in the cluster until it has applied its log, so a
 // request whose meaning depends on that place waits, and is then dispatched again. Commands with keys are checked where
 // they run, and wait only while the group may have been replaced.
-class IdentityGate {
+class IdentityGate : private ClientComponent {
  public:
   IdentityGate(const ClientServices& services, ReadyQueue& ready, Refusals& refusals, Closer& closer);
 
@@ -36,10 +36,8 @@ class IdentityGate {
   [[nodiscard]] bool must_wait() const;
   [[nodiscard]] bool refuse(Session& session, const commands::Command& command, std::string_view why);
 
-  Group& group_;
   const Fence& fence_;
   const Bootstrap& bootstrap_;
-  Sessions& sessions_;
   ReadyQueue& ready_;
   Refusals& refusals_;
   Closer& closer_;

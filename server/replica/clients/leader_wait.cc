@@ -6,8 +6,7 @@
 
 namespace redraft::replica {
 
-LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready)
-    : settings_(services.settings), now_(services.now), sessions_(services.sessions), ready_(ready) {}
+LeaderWait::LeaderWait(const ClientServices& services, ReadyQueue& ready) : ClientComponent(services), ready_(ready) {}
 
 // The leaderless-wait timeout starts when the request arrived, or when the leader was lost if that was later. This way
 // the timeouts of pipelined requests do not add up.

@@ -13,7 +13,7 @@ namespace redraft::replica {
 // Holds sessions whose next request needs a leader while none is known (Hold::kNoLeader), for at most leaderless-wait.
 // A client that has half-closed its connection waits only for a moment: it may have gone, and its writes must not run
 // after those that it makes later.
-class LeaderWait {
+class LeaderWait : private ClientComponent {
  public:
   LeaderWait(const ClientServices& services, ReadyQueue& ready);
 
@@ -39,9 +39,6 @@ class LeaderWait {
  private:
   void release_half_closed();
 
-  const Settings& settings_;
-  const Time& now_;
-  Sessions& sessions_;
   ReadyQueue& ready_;
 
   std::multimap<std::uint64_t, SessionId> parked_;  // the held sessions, by the time at which they stop waiting

@@ -72,13 +72,7 @@ std::vector<std::string> take_withheld(Session& session, const Command& command,
 }  // namespace
 
 LocalCommands::LocalCommands(const ClientServices& services, local::Actions& actions, Pushes& pushes, Closer& closer)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      output_(services.output),
-      actions_(actions),
-      pushes_(pushes),
-      closer_(closer) {}
+    : ClientComponent(services), actions_(actions), pushes_(pushes), closer_(closer) {}
 
 bool LocalCommands::dispatch(Session& session, const Command& command, Arguments arguments) {
   const bool follows = changes_other_users(session, command, arguments);

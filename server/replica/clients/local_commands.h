@@ -14,7 +14,7 @@
 namespace redraft::replica {
 
 // Runs the commands that the client's own node answers, by calling their handlers in `local/`.
-class LocalCommands {
+class LocalCommands : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -36,10 +36,6 @@ class LocalCommands {
   void call_handler(Session& session, const commands::Command& command, Arguments arguments, resp::Writer& reply,
                     bool in_transaction);
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  ClientOutput& output_;
   local::Actions& actions_;
   Pushes& pushes_;
   Closer& closer_;

@@ -16,7 +16,7 @@ class OtherShards;
 
 // Brings changes of users and settings that this node makes by itself into the log, whichever node or shard leads. An
 // attempt can be lost without notice, so the caller repeats it after Group::kDoubtAfter_us or in a new term.
-class OwnChanges {
+class OwnChanges : private ClientComponent {
  public:
   // Gets the first error of the changes, or else the last reply.
   using Finish = std::function<void(std::string_view reply)>;
@@ -26,8 +26,7 @@ class OwnChanges {
     kTooLarge,  // for a follower to forward
   };
 
-  explicit OwnChanges(const ClientServices& services)
-      : group_(services.group), peers_(services.peers), self_(services.self), now_(services.now) {}
+  explicit OwnChanges(const ClientServices& services) : ClientComponent(services) {}
 
   void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
 
@@ -52,10 +51,6 @@ class OwnChanges {
   [[nodiscard]] Sent log(std::span<const UserChange> changes, std::string_view requester, std::uint64_t number);
   [[nodiscard]] std::uint64_t connection() const;
 
-  Group& group_;
-  Peers& peers_;
-  const Self& self_;
-  const Time& now_;
   OtherShards* other_shards_ = nullptr;        // set before the node starts
   std::map<std::uint64_t, Attempt> attempts_;  // by the command number of their changes
   std::uint64_t last_number_ = 0;

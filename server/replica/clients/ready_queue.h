@@ -9,9 +9,9 @@
 namespace redraft::replica {
 
 // The sessions that are no longer held and whose input has to be parsed again, in the order in which they became ready.
-class ReadyQueue {
+class ReadyQueue : private ClientComponent {
  public:
-  explicit ReadyQueue(const ClientServices& services) : host_(services.host), sessions_(services.sessions) {}
+  explicit ReadyQueue(const ClientServices& services) : ClientComponent(services) {}
 
   // Releases one hold of the session, and queues the session if no other hold remains.
   void resume(Session& session, Hold hold) {
@@ -34,9 +34,6 @@ class ReadyQueue {
   }
 
  private:
-  Host& host_;
-  Sessions& sessions_;
-
   std::deque<SessionId> ready_sessions_;
 };
 

@@ -18,11 +18,7 @@ using commands::Command;
 
 Redirects::Redirects(const ClientServices& services, const ShardNetwork& shard_network, ConfigSync& config_sync,
                      LeaderWait& leader_wait, std::function<std::string()> no_leader_reason)
-    : settings_(services.settings),
-      now_(services.now),
-      group_(services.group),
-      peers_(services.peers),
-      output_(services.output),
+    : ClientComponent(services),
       shard_network_(shard_network),
       config_sync_(config_sync),
       leader_wait_(leader_wait),

@@ -15,7 +15,7 @@ namespace redraft::replica {
 
 // Decides whether this node serves a client, and otherwise replies with -MOVED, -READONLY, -MASTERDOWN or -CLUSTERDOWN
 // (redis-semantics, "Where commands run").
-class Redirects {
+class Redirects : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -60,11 +60,6 @@ class Redirects {
   void write_misrouted(Session& session, std::uint32_t slot, resp::Writer& reply);
   void write_moved(const Session& session, std::uint32_t slot, const ShardNetwork::Endpoint& to, resp::Writer& reply);
 
-  const Settings& settings_;
-  const Time& now_;
-  Group& group_;
-  Peers& peers_;
-  ClientOutput& output_;
   const ShardNetwork& shard_network_;
   ConfigSync& config_sync_;
   LeaderWait& leader_wait_;

@@ -26,14 +26,7 @@ constexpr std::uint64_t kSecond_us = 1'000'000;
 
 RedisReplicas::RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer,
                              CommitProtocol& protocol)
-    : group_(services.group),
-      host_(services.host),
-      settings_(services.settings),
-      now_(services.now),
-      output_(services.output),
-      actions_(actions),
-      closer_(closer),
-      backup_locks_(services, actions, protocol) {}
+    : ClientComponent(services), actions_(actions), closer_(closer), backup_locks_(services, actions, protocol) {}
 
 // ---- Commands from replicas
 

@@ -27,7 +27,7 @@ namespace redraft::replica {
 // and clients that only want an RDB file, such as `redis-cli --rdb`. Each gets the state at one index as an RDB file,
 // which is converted from a snapshot while it is sent, and then the effects of every later entry. A replica that is too
 // slow is disconnected: the node never waits for it, and keeps only the newest bytes of the stream for it.
-class RedisReplicas {
+class RedisReplicas : private ClientComponent {
  public:
   RedisReplicas(const ClientServices& services, const local::Actions& actions, Closer& closer,
                 CommitProtocol& protocol);
@@ -114,11 +114,6 @@ class RedisReplicas {
   void end_stream(std::string_view why);
   [[nodiscard]] std::string random_name();
 
-  Group& group_;
-  Host& host_;
-  const Settings& settings_;
-  const Time& now_;
-  ClientOutput& output_;
   const local::Actions& actions_;
   Closer& closer_;
   BackupLocks backup_locks_;

@@ -14,12 +14,7 @@ using commands::CommandId;
 using store::IdempotencyTable;
 
 Refusals::Refusals(const ClientServices& services, WatchedKeys& watched_keys, Idempotency& idempotency)
-    : host_(services.host),
-      group_(services.group),
-      statistics_(services.statistics),
-      output_(services.output),
-      watched_keys_(watched_keys),
-      idempotency_(idempotency) {}
+    : ClientComponent(services), watched_keys_(watched_keys), idempotency_(idempotency) {}
 
 // A refused command aborts the transaction that it would have been queued in.
 bool Refusals::refuse(Session& session, const Command* command, std::string_view why) {

@@ -10,7 +10,7 @@ namespace redraft::replica {
 
 // Answers requests that may not run, and applies the consequences to the session's transaction and idempotency key. The
 // functions that return a bool always return true, which tells the dispatcher that the request is consumed.
-class Refusals {
+class Refusals : private ClientComponent {
  public:
   Refusals(const ClientServices& services, WatchedKeys& watched_keys, Idempotency& idempotency);
 
@@ -26,10 +26,6 @@ class Refusals {
  private:
   bool refuse_exec(Session& session, const commands::Command& command, std::string_view why);
 
-  Host& host_;
-  Group& group_;
-  Statistics& statistics_;
-  ClientOutput& output_;
   WatchedKeys& watched_keys_;
   Idempotency& idempotency_;
 };

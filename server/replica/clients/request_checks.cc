@@ -38,12 +38,7 @@ bool asks_whether_loading(const commands::Command& command, RequestChecks::Argum
 RequestChecks::RequestChecks(const ClientServices& services, Users& users, ConfigSync& config_sync,
                              ProxiedClients& proxied, Closer& closer, StartupWait& startup_wait, ClientPause& pause,
                              Redirects& redirects, Refusals& refusals, Scripts& scripts, IdentityGate& identity_gate)
-    : settings_(services.settings),
-      host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      output_(services.output),
+    : ClientComponent(services),
       users_(users),
       config_sync_(config_sync),
       proxied_(proxied),

@@ -24,7 +24,7 @@ namespace redraft::replica {
 
 // The first stage of dispatch: finds a request's command, and checks whether this connection may run it on this node
 // now.
-class RequestChecks {
+class RequestChecks : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -58,12 +58,6 @@ class RequestChecks {
   void drop_http(Session& session);
   bool answer_while_loading(Session& session, const commands::Command& command, Arguments arguments);
 
-  const Settings& settings_;
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  ClientOutput& output_;
   Users& users_;
   ConfigSync& config_sync_;
   ProxiedClients& proxied_;

@@ -13,12 +13,10 @@ namespace redraft::replica {
 
 // This node's present values of what scripts learn from outside the keyspace. A script that runs as a read uses them
 // directly. The leader logs their changes before each other script (store::ScriptInputs).
-class ScriptInputSource final : public commands::ScriptHost::Node {
+class ScriptInputSource final : private ClientComponent, public commands::ScriptHost::Node {
  public:
   ScriptInputSource(const ClientServices& services, const PubSub& pubsub)
-      : group_(services.group),
-        peers_(services.peers),
-        now_(services.now),
+      : ClientComponent(services),
         own_(pubsub.history()),
         renamed_(CommandNames::of(services.settings.values().renamed_commands).value().renamed()) {}
 
@@ -47,9 +45,6 @@ class ScriptInputSource final : public commands::ScriptHost::Node {
   };
   void survey_members(Values& values);
 
-  Group& group_;
-  Peers& peers_;
-  const Time& now_;
   const CountHistory& own_;
   const store::RenamedCommands renamed_;
   CountHistory home_;

@@ -17,12 +17,7 @@ using commands::ScriptPath;
 Scripts::Scripts(const ClientServices& services, RunningCommand& running, Tracking& tracking, Monitors& monitors,
                  Events& events, Redirects& redirects, MinReplicas& min_replicas, Refusals& refusals,
                  MemoryAdmission& memory, Writes& writes, Reads& reads)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
+    : ClientComponent(services),
       running_(running),
       tracking_(tracking),
       monitors_(monitors),

@@ -28,7 +28,7 @@ namespace redraft::replica {
 // A script that is declared or known to write goes through the Raft log. Any other script is first tried as a read. If
 // it reaches a write command, it has changed nothing yet and is proposed instead (`Writes::promote_script`). The
 // connection's later writes wait until it is known whether the script writes.
-class Scripts final : public commands::ScriptHost::Watcher {
+class Scripts final : private ClientComponent, public commands::ScriptHost::Watcher {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -62,12 +62,6 @@ class Scripts final : public commands::ScriptHost::Watcher {
   bool dispatch_read(Session& session, const commands::Command& command, Arguments arguments, bool tries);
   void flush_log();
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   RunningCommand& running_;
   Tracking& tracking_;
   Monitors& monitors_;

@@ -5,12 +5,7 @@
 namespace redraft::replica {
 
 StartupWait::StartupWait(const ClientServices& services, Users& users, ConfigSync& config_sync, ReadyQueue& ready)
-    : settings_(services.settings),
-      now_(services.now),
-      sessions_(services.sessions),
-      users_(users),
-      config_sync_(config_sync),
-      ready_(ready) {}
+    : ClientComponent(services), users_(users), config_sync_(config_sync), ready_(ready) {}
 
 bool StartupWait::hold(Session& session) {
   if (std::exchange(session.login.waited_for_users, true)) return false;

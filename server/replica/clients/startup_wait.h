@@ -13,7 +13,7 @@ namespace redraft::replica {
 // Holds clients that connect before this node knows its ACL users (Hold::kNoUsers). Redis serves connection setup
 // commands while it loads, and client libraries fail all their queued commands if a setup command is refused. So each
 // connection is held instead, once, for at most leaderless-wait.
-class StartupWait {
+class StartupWait : private ClientComponent {
  public:
   StartupWait(const ClientServices& services, Users& users, ConfigSync& config_sync, ReadyQueue& ready);
 
@@ -28,9 +28,6 @@ class StartupWait {
     SessionId session;
   };
 
-  const Settings& settings_;
-  const Time& now_;
-  Sessions& sessions_;
   Users& users_;
   ConfigSync& config_sync_;
   ReadyQueue& ready_;

@@ -14,12 +14,7 @@ namespace redraft::replica {
 
 BlockedClients::BlockedClients(const ClientServices& services, ProxiedClients& proxied, Redirects& redirects,
                                Proposer& proposer, ReplyOrder& reply_order)
-    : group_(services.group),
-      host_(services.host),
-      self_(services.self),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
+    : ClientComponent(services),
       proxied_(proxied),
       redirects_(redirects),
       proposer_(proposer),

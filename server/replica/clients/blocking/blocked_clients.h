@@ -19,7 +19,7 @@ namespace redraft::replica {
 // The clients of this node that are blocked in a pop such as BLPOP (redis-semantics, "Blocking"). Which clients wait
 // for which keys is replicated state (commands/waiters.h), so a wait is ended through the log. This class delivers the
 // replies, logs the timeouts, and handles the end of a term.
-class BlockedClients {
+class BlockedClients : private ClientComponent {
  public:
   BlockedClients(const ClientServices& services, ProxiedClients& proxied, Redirects& redirects, Proposer& proposer,
                  ReplyOrder& reply_order);
@@ -66,12 +66,6 @@ class BlockedClients {
   [[nodiscard]] const store::Waiter* waiter_of(const Session& session);
   void wake_claimers();
 
-  Group& group_;
-  Host& host_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   ProxiedClients& proxied_;
   Redirects& redirects_;
   Proposer& proposer_;

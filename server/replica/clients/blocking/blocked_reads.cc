@@ -7,14 +7,7 @@ namespace redraft::replica {
 
 BlockedReads::BlockedReads(const ClientServices& services, ReadWaits& read_waits, Redirects& redirects,
                            ReplyOrder& reply_order)
-    : group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
-      read_waits_(read_waits),
-      redirects_(redirects),
-      reply_order_(reply_order) {}
+    : ClientComponent(services), read_waits_(read_waits), redirects_(redirects), reply_order_(reply_order) {}
 
 // As in Redis, a key that is deleted or replaced by another type wakes no client.
 void BlockedReads::wake() {

@@ -11,7 +11,7 @@ namespace redraft::replica {
 // "Blocking"). A blocked XREAD has passed its read barrier and found nothing. It stays the session's oldest pending
 // request, and runs again when one of its streams changes. It needs no new barrier then, because every later entry was
 // committed after the request arrived.
-class BlockedReads {
+class BlockedReads : private ClientComponent {
  public:
   BlockedReads(const ClientServices& services, ReadWaits& read_waits, Redirects& redirects, ReplyOrder& reply_order);
 
@@ -28,11 +28,6 @@ class BlockedReads {
  private:
   void finish(Session& session, bool with_error);
 
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   ReadWaits& read_waits_;
   Redirects& redirects_;
   ReplyOrder& reply_order_;

@@ -23,11 +23,7 @@ constexpr std::uint64_t kBackupPrepared_us = 2'000'000;
 }  // namespace
 
 BackupLocks::BackupLocks(const ClientServices& services, const local::Actions& actions, CommitProtocol& protocol)
-    : group_(services.group),
-      settings_(services.settings),
-      now_(services.now),
-      actions_(actions),
-      protocol_(protocol) {}
+    : ClientComponent(services), actions_(actions), protocol_(protocol) {}
 
 void BackupLocks::serve(const Session& session, std::string_view step, resp::Writer& reply) {
   const store::Store* const store = group_.state().store();

@@ -19,7 +19,7 @@ class CommitProtocol;
 // (docs/internals/shard-backups.md). The locks belong to an attempt that never commits. They end when the tool
 // disconnects, and at the latest a second after the last shard has granted its lock. A shard also releases
 // its lock if it cannot reach this one.
-class BackupLocks {
+class BackupLocks : private ClientComponent {
  public:
   BackupLocks(const ClientServices& services, const local::Actions& actions, CommitProtocol& protocol);
 
@@ -44,9 +44,6 @@ class BackupLocks {
   void list_leaders(const Session& session, resp::Writer& reply) const;
   void lock(SessionId session, resp::Writer& reply);
 
-  Group& group_;
-  const Settings& settings_;
-  const Time& now_;
   const local::Actions& actions_;
   CommitProtocol& protocol_;
   std::map<SessionId, Held> held_;

@@ -33,7 +33,7 @@ namespace redraft::replica {
 //
 // Such a request is the only one of its connection. It stays in the input buffer while the other shards are asked, and
 // is dispatched again whenever they have answered. It therefore passes all the usual checks just before it commits.
-class CrossShardCommands {
+class CrossShardCommands : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -139,13 +139,6 @@ class CrossShardCommands {
   void end_attempt(Request& request);
   void end(const Session& session);
 
-  const Settings& settings_;
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   CommitProtocol& protocol_;
   Attempts& attempts_;
   ReadyQueue& ready_;

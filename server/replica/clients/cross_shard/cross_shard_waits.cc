@@ -17,15 +17,7 @@ constexpr std::uint64_t kBlockedMax_ms = std::uint64_t{1} << 50;  // keeps a tim
 
 CrossShardWaits::CrossShardWaits(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready,
                                  Refusals& refusals, ProxiedClients& proxied)
-    : host_(services.host),
-      group_(services.group),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
-      protocol_(protocol),
-      ready_(ready),
-      refusals_(refusals),
-      proxied_(proxied) {}
+    : ClientComponent(services), protocol_(protocol), ready_(ready), refusals_(refusals), proxied_(proxied) {}
 
 bool CrossShardWaits::in_progress(const Session& session) const {
   const auto wait = waits_.find(session.id());

@@ -21,7 +21,7 @@ namespace redraft::replica {
 // The clients of this leader that are blocked on keys of several shards (docs/internals/shards.md, "Blocking
 // commands"). They wait in this node's memory. When a shard reports that a key is ready, CrossShardCommands tries to
 // run the command. As there, the request stays in the input buffer and is dispatched again for each step.
-class CrossShardWaits {
+class CrossShardWaits : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -90,11 +90,6 @@ class CrossShardWaits {
   void pass_turn_if_stalled(SessionId id);
   void end_attempt(Wait& wait);
 
-  Host& host_;
-  Group& group_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   CommitProtocol& protocol_;
   ReadyQueue& ready_;
   Refusals& refusals_;

@@ -39,8 +39,8 @@ LinkWindow::Keys digests_of_locked_keys(const CrossShardPlan& plan) {
 
 FlowControl::FlowControl(const ClientServices& services, LinkWindow& window, ClientBudget& budget,
                          MemoryAdmission& memory, ReadyQueue& ready, Refusals& refusals)
-    : machine_(services.group.machine_memory()),
-      sessions_(services.sessions),
+    : ClientComponent(services),
+      machine_(services.group.machine_memory()),
       window_(window),
       budget_(budget),
       memory_(memory),

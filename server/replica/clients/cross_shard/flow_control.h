@@ -18,7 +18,7 @@ namespace redraft::replica {
 // Decides when a cross-shard request may begin an attempt or commit (docs/internals/shards.md, "Flow control"). The
 // request first gets memory from the ClientBudget, and then, if it is large, a place in the LinkWindow. It waits for
 // either without locks, and for memory without a place, so these waits cannot deadlock.
-class FlowControl {
+class FlowControl : private ClientComponent {
  public:
   using Admission = Group::Admission;
   using Arguments = std::span<const std::string_view>;
@@ -64,7 +64,6 @@ class FlowControl {
                                   std::uint64_t value_bytes);
 
   const MachineMemory& machine_;
-  Sessions& sessions_;
   LinkWindow& window_;
   ClientBudget& budget_;
   MemoryAdmission& memory_;

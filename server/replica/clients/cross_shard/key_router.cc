@@ -35,10 +35,7 @@ bool speaks_for_cluster(const Session& session, const Command& command, KeyRoute
 
 KeyRouter::KeyRouter(const ClientServices& services, Redirects& redirects, WatchedKeys& watched_keys,
                      Idempotency& idempotency, Refusals& refusals, ShardGate& gate, CrossShardCommands& cross_shard)
-    : settings_(services.settings),
-      group_(services.group),
-      state_(services.state),
-      output_(services.output),
+    : ClientComponent(services),
       redirects_(redirects),
       watched_keys_(watched_keys),
       idempotency_(idempotency),

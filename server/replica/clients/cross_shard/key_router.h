@@ -13,7 +13,7 @@ namespace redraft::replica {
 
 // Decides where a request runs in a sharded cluster. Its first key chooses the shard, and the other shards redirect it.
 // It runs as a cross-shard command if further keys lie elsewhere, and otherwise passes the gate and runs as usual.
-class KeyRouter {
+class KeyRouter : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -42,10 +42,6 @@ class KeyRouter {
   bool refuse_after_misrouted(Session& session, const commands::Command& command);
   bool redirect(Session& session, const commands::Command& command, std::uint32_t slot);
 
-  const Settings& settings_;
-  Group& group_;
-  StateMachine& state_;
-  ClientOutput& output_;
   Redirects& redirects_;
   WatchedKeys& watched_keys_;
   Idempotency& idempotency_;

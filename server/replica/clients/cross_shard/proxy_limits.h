@@ -15,17 +15,12 @@ namespace redraft::replica {
 // Keeps this shard from answering a proxied client as if it were the whole cluster. The class refuses the scripts and
 // node-local commands that would see only this shard. It also finds the keys that a script deletes on other shards, and
 // completes the count of a PUBLISH in a transaction or script.
-class ProxyLimits {
+class ProxyLimits : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
   ProxyLimits(const ClientServices& services, ReadyQueue& ready, Idempotency& idempotency, Refusals& refusals)
-      : group_(services.group),
-        state_(services.state),
-        sessions_(services.sessions),
-        ready_(ready),
-        idempotency_(idempotency),
-        refusals_(refusals) {}
+      : ClientComponent(services), ready_(ready), idempotency_(idempotency), refusals_(refusals) {}
 
   void reach_other_shards(OtherShards& shards) { other_shards_ = &shards; }
 
@@ -44,9 +39,6 @@ class ProxyLimits {
   [[nodiscard]] bool hold_for_subscribers(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool is_home() const;
 
-  Group& group_;
-  StateMachine& state_;
-  Sessions& sessions_;
   ReadyQueue& ready_;
   Idempotency& idempotency_;
   Refusals& refusals_;

@@ -32,13 +32,7 @@ bool is_lock_on_definitions(const store::Lock& lock) {
 }  // namespace
 
 ShardGate::ShardGate(const ClientServices& services, CommitProtocol& protocol, ReadyQueue& ready, Redirects& redirects)
-    : group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      sessions_(services.sessions),
-      protocol_(protocol),
-      ready_(ready),
-      redirects_(redirects) {}
+    : ClientComponent(services), protocol_(protocol), ready_(ready), redirects_(redirects) {}
 
 // Returns true if a lock that `matters` was taken up to the log index and is not stuck.
 bool ShardGate::has_recent_lock(bool (*matters)(const store::Lock&), std::uint64_t index) const {

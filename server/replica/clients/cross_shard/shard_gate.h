@@ -16,7 +16,7 @@ namespace redraft::replica {
 
 // Makes requests wait while a cross-shard command or a slot move has locked their keys. A write waits before it is
 // logged, so that a connection's commands keep their order. A read waits when its barrier has passed.
-class ShardGate {
+class ShardGate : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
   static constexpr std::uint64_t kWaitMax_us = 5'000'000;
@@ -66,10 +66,6 @@ class ShardGate {
   // Returns true if a request that may write has to wait until DBSIZE or KEYS has read all shards.
   [[nodiscard]] bool meets_pause();
 
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
   CommitProtocol& protocol_;
   ReadyQueue& ready_;
   Redirects& redirects_;

@@ -13,15 +13,10 @@ namespace redraft::replica {
 
 // Tells a proxy what this node knows of the leaders, the slots and the members
 // (docs/internals/proxy-protocol.md#finding-the-leaders). The addresses have TLS ports if the session uses TLS.
-class ClusterView {
+class ClusterView : private ClientComponent {
  public:
   ClusterView(const ClientServices& services, const ShardNetwork& shard_network, const ProxyProofs& proofs)
-      : settings_(services.settings),
-        self_(services.self),
-        group_(services.group),
-        peers_(services.peers),
-        shard_network_(shard_network),
-        proofs_(proofs) {}
+      : ClientComponent(services), shard_network_(shard_network), proofs_(proofs) {}
 
   // Answers CLIENT PROXIED VIEW, which any node does at once.
   void describe(const Session& session, resp::Writer& reply) const;
@@ -42,10 +37,6 @@ class ClusterView {
   [[nodiscard]] std::uint64_t leader_round_trip_us() const;
   [[nodiscard]] std::string address_of(const Session& session, const raft::Member& member) const;
 
-  const Settings& settings_;
-  const Self& self_;
-  Group& group_;
-  Peers& peers_;
   const ShardNetwork& shard_network_;
   const ProxyProofs& proofs_;
 };

@@ -23,15 +23,7 @@ constexpr std::uint64_t kOldTicketsKept_us = 60'000'000;
 
 LoginTickets::LoginTickets(const ClientServices& services, const ProxyProofs& proofs, Users& users,
                            const ClientKills& kills, Pushes& pushes, Closer& closer)
-    : settings_(services.settings),
-      group_(services.group),
-      now_(services.now),
-      sessions_(services.sessions),
-      proofs_(proofs),
-      users_(users),
-      kills_(kills),
-      pushes_(pushes),
-      closer_(closer) {}
+    : ClientComponent(services), proofs_(proofs), users_(users), kills_(kills), pushes_(pushes), closer_(closer) {}
 
 std::string LoginTickets::subject_of(const Session& session, std::string_view user) const {
   return fmt::format("login {} {} {}", session.client_id(), home_user_id(*group_.state().store(), user), user);

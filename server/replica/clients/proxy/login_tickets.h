@@ -18,7 +18,7 @@ namespace redraft::replica {
 //
 // A ticket ends with a CLIENT KILL that may have matched its client, with the proxy's secret, and when a user that
 // needed no password gets one. The invariant: a client that stays connected through one of these gets a new ticket.
-class LoginTickets {
+class LoginTickets : private ClientComponent {
  public:
   LoginTickets(const ClientServices& services, const ProxyProofs& proofs, Users& users, const ClientKills& kills,
                Pushes& pushes, Closer& closer);
@@ -53,10 +53,6 @@ class LoginTickets {
     return session.on_standalone_link() ? basis_.of_proxies : basis_.of_nodes;
   }
 
-  const Settings& settings_;
-  Group& group_;
-  const Time& now_;
-  Sessions& sessions_;
   const ProxyProofs& proofs_;
   Users& users_;
   const ClientKills& kills_;

@@ -46,9 +46,7 @@ std::uint64_t earlier_by(std::uint64_t from_us, std::uint64_t milliseconds) {
 ProxiedClients::ProxiedClients(const ClientServices& services, const ShardNetwork& shard_network, Users& users,
                                const ClientKills& kills, PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer,
                                ReadyQueue& ready)
-    : group_(services.group),
-      now_(services.now),
-      sessions_(services.sessions),
+    : ClientComponent(services),
       pubsub_(pubsub),
       pushes_(pushes),
       events_(events),

@@ -27,7 +27,7 @@ namespace redraft::replica {
 // (docs/internals/decisions/0018-proxy-connections.md). The old leader sends the proxies the connection state that only
 // it knows. The new leader restores that state, and briefly holds commands whose result would be affected by
 // connections that have not moved yet.
-class ProxiedClients {
+class ProxiedClients : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -94,9 +94,6 @@ class ProxiedClients {
   [[nodiscard]] std::uint64_t returns_end_us() const;
   void release();
 
-  Group& group_;
-  const Time& now_;
-  Sessions& sessions_;
   const PubSub& pubsub_;
   Pushes& pushes_;
   Events& events_;

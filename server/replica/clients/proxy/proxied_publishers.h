@@ -11,14 +11,10 @@ namespace redraft::replica {
 
 // Decides whether a proxied client's PUBLISH goes through the log. With shards, it also tells the proxy to hold a reply
 // back until the home shard has the request's messages, so that no later message can overtake them.
-class ProxiedPublishers {
+class ProxiedPublishers : private ClientComponent {
  public:
   ProxiedPublishers(const ClientServices& services, Pushes& pushes, const Events& events)
-      : group_(services.group),
-        state_(services.state),
-        sessions_(services.sessions),
-        pushes_(pushes),
-        events_(events) {}
+      : ClientComponent(services), pushes_(pushes), events_(events) {}
 
   // A leader that refuses writes, or whose followers will soon be unable to store them, still relays messages.
   [[nodiscard]] bool logs_publish(const Session& session) const {
@@ -36,9 +32,6 @@ class ProxiedPublishers {
 
   void send_away();
 
-  Group& group_;
-  StateMachine& state_;
-  Sessions& sessions_;
   Pushes& pushes_;
   const Events& events_;
   std::map<SessionId, std::uint64_t> awaited_;  // the number of the client's newest message in the MessageOutbox

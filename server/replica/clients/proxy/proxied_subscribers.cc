@@ -30,11 +30,7 @@ bool is_returning(const Session& session) {
 
 ProxiedSubscribers::ProxiedSubscribers(const ClientServices& services, PubSub& pubsub, Pushes& pushes, Events& events,
                                        Closer& closer, ReadyQueue& ready)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      sessions_(services.sessions),
+    : ClientComponent(services),
       pubsub_(pubsub),
       pushes_(pushes),
       events_(events),

@@ -16,7 +16,7 @@ namespace redraft::replica {
 
 // Keeps the proxies informed of their subscribers' positions, and sends a subscriber that comes from another leader the
 // messages after its position (docs/internals/decisions/0039-message-positions.md).
-class ProxiedSubscribers {
+class ProxiedSubscribers : private ClientComponent {
  public:
   ProxiedSubscribers(const ClientServices& services, PubSub& pubsub, Pushes& pushes, Events& events, Closer& closer,
                      ReadyQueue& ready);
@@ -52,11 +52,6 @@ class ProxiedSubscribers {
   void close(Session& session);
   void send_away();
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
   PubSub& pubsub_;
   Pushes& pushes_;
   Events& events_;

@@ -43,14 +43,7 @@ std::optional<std::string_view> signature_for(const Session& session) {
 
 ProxyProofs::ProxyProofs(const ClientServices& services, const ShardNetwork& shard_network, ProxyReports& reports,
                          ClusterView& view)
-    : settings_(services.settings),
-      host_(services.host),
-      group_(services.group),
-      peers_(services.peers),
-      output_(services.output),
-      shard_network_(shard_network),
-      reports_(reports),
-      view_(view) {}
+    : ClientComponent(services), shard_network_(shard_network), reports_(reports), view_(view) {}
 
 bool ProxyProofs::screen(Session& session, Arguments arguments) {
   const std::optional<protocol::Handshake> handshake = protocol::Handshake::parse(arguments);

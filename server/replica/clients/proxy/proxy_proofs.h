@@ -21,7 +21,7 @@ class ClusterView;
 
 // The node's side of the exchange in which a proxy and a node prove to each other which cluster and shard they
 // belong to (docs/internals/proxy-protocol.md). Only this class makes a session a proxied one.
-class ProxyProofs {
+class ProxyProofs : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -52,11 +52,6 @@ class ProxyProofs {
   void accept_relayed(Session& session, const protocol::Relayed& relayed, bool is_local);
   [[nodiscard]] Secrets cluster_secrets() const { return Secrets::of(settings_, "cluster-secret"); }
 
-  const Settings& settings_;
-  Host& host_;
-  Group& group_;
-  Peers& peers_;
-  ClientOutput& output_;
   const ShardNetwork& shard_network_;
   ProxyReports& reports_;
   const ClusterView& view_;

@@ -35,14 +35,7 @@ bool precedes_likely_write(const Session& session) {
 
 ProxySessions::ProxySessions(const ClientServices& services, ProxiedClients& proxied, Closer& closer, ReadyQueue& ready,
                              Proposer& proposer, WatchedKeys& watched_keys)
-    : settings_(services.settings),
-      group_(services.group),
-      state_(services.state),
-      statistics_(services.statistics),
-      self_(services.self),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
+    : ClientComponent(services),
       proxied_(proxied),
       closer_(closer),
       ready_(ready),

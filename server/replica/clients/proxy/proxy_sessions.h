@@ -18,7 +18,7 @@ namespace redraft::replica {
 
 // Implements the leader's side of proxies' sessions (docs/internals/decisions/0031-proxy-sessions.md): it marks their
 // requests in the log, and tells a proxy after a failover which of them have run.
-class ProxySessions {
+class ProxySessions : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -81,14 +81,6 @@ class ProxySessions {
   [[nodiscard]] bool awaits_shards(const store::SessionTable::Session& record) const;
   void write_replies(Session& session, const store::SessionTable::Session& record, std::uint64_t confirmed);
 
-  const Settings& settings_;
-  Group& group_;
-  StateMachine& state_;
-  Statistics& statistics_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   ProxiedClients& proxied_;
   Closer& closer_;
   ReadyQueue& ready_;

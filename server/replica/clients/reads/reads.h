@@ -32,7 +32,7 @@ namespace redraft::replica {
 
 // Assigns a barrier to each read (ReadIndex, thesis 6.4, or a lease, 6.4.1), and runs the read once that barrier has
 // passed (architecture, "The life of a GET").
-class Reads {
+class Reads : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -76,15 +76,6 @@ class Reads {
   [[nodiscard]] bool still_leads(const Pending& read) const;
   void block(Session& session, Pending& head, commands::ReadWait wait);
 
-  const Settings& settings_;
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  Statistics& statistics_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   RunningCommand& running_;
   Users& users_;
   Pushes& pushes_;

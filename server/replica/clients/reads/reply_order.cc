@@ -26,15 +26,7 @@ constexpr std::size_t kPendingKept = 1024;  // requests
 
 ReplyOrder::ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
                        Reads& reads)
-    : host_(services.host),
-      group_(services.group),
-      statistics_(services.statistics),
-      sessions_(services.sessions),
-      output_(services.output),
-      closer_(closer),
-      ready_(ready),
-      backpressure_(backpressure),
-      reads_(reads) {}
+    : ClientComponent(services), closer_(closer), ready_(ready), backpressure_(backpressure), reads_(reads) {}
 
 void ReplyOrder::drain(Session& session) {
   std::size_t pumped_at = session.output().size();

@@ -13,7 +13,7 @@ namespace redraft::replica {
 
 // Works through each session's pending requests from the front, so that a connection's replies are in the order of its
 // requests (pitfall H1).
-class ReplyOrder {
+class ReplyOrder : private ClientComponent {
  public:
   ReplyOrder(const ClientServices& services, Closer& closer, ReadyQueue& ready, Backpressure& backpressure,
              Reads& reads);
@@ -53,11 +53,6 @@ class ReplyOrder {
  private:
   void pass_marked_reads();
 
-  Host& host_;
-  Group& group_;
-  Statistics& statistics_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   Closer& closer_;
   ReadyQueue& ready_;
   Backpressure& backpressure_;

@@ -22,7 +22,7 @@ namespace redraft::replica {
 
 // Chooses the path of an FT.* command. These commands have no keys, so cluster clients send them to any node and cannot
 // follow a redirect. A follower therefore serves the reads itself, and forwards the writes to its leader.
-class SearchDispatch {
+class SearchDispatch : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -64,13 +64,6 @@ class SearchDispatch {
   void forward(Session& session, const commands::Command& command, Arguments arguments);
   [[nodiscard]] bool is_building(std::string_view index) const;
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   ReadyQueue& ready_;
   Redirects& redirects_;
   Refusals& refusals_;

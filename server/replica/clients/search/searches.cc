@@ -17,14 +17,7 @@ constexpr std::uint64_t kSearchTimeoutMax_ms = std::uint64_t{1} << 40;  // longe
 }  // namespace
 
 Searches::Searches(const ClientServices& services)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
-      scans_(services.settings, services.host, services.group, services.now),
-      self_(services.self) {}
+    : ClientComponent(services), scans_(services.settings, services.host, services.group, services.now) {}
 
 bool Searches::run(Session& session, Pending& head, Arguments arguments) {
   const resp::Writer::Deferred start = session.writer().defer();

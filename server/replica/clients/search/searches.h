@@ -26,7 +26,7 @@ namespace redraft::replica {
 
 // Runs the searches of this node's clients, once their read barrier has passed. A search that does not end within its
 // first slice stays at the front of its session, marked as blocked, while other sessions are served.
-class Searches {
+class Searches : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -75,15 +75,8 @@ class Searches {
   void stop_work(Running& running);
   void time_out();
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   SearchScans scans_;
   SearchCursors cursors_{group_, scans_.indexes(), now_};
-  const Self& self_;
   ShardCalls* calls_ = nullptr;
   std::uint64_t last_gathered_ = 0;
   ShardScans::Stamps stamps_;

@@ -24,7 +24,7 @@ namespace redraft::replica {
 
 // Delivers the replies of applied commands to the clients that wait for them on this node. Each public function
 // implements the `GroupClients` function of the same name.
-class AppliedReplies {
+class AppliedReplies : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -65,14 +65,6 @@ class AppliedReplies {
   void end_read(const Applied& command, const Ran& ran);
   void close_deferred(Session& session);
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  Statistics& statistics_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   RunningCommand& running_;
   Pushes& pushes_;
   Tracking& tracking_;

@@ -9,15 +9,7 @@ namespace redraft::replica {
 
 ForwardedChanges::ForwardedChanges(const ClientServices& services, ReadyQueue& ready, Redirects& redirects,
                                    Proposer& proposer)
-    : group_(services.group),
-      peers_(services.peers),
-      self_(services.self),
-      now_(services.now),
-      sessions_(services.sessions),
-      output_(services.output),
-      ready_(ready),
-      redirects_(redirects),
-      proposer_(proposer) {}
+    : ClientComponent(services), ready_(ready), redirects_(redirects), proposer_(proposer) {}
 
 void ForwardedChanges::propose_or_forward(Session& session, const commands::Command& command, Arguments arguments) {
   if (group_.leading()) return proposer_.propose_for(session, command.id, command, arguments);

@@ -14,7 +14,7 @@ namespace redraft::replica {
 
 // Proposes cluster-wide changes to settings, users and search indexes. A follower forwards its client's change to the
 // leader and holds the client (Hold::kBlocked).
-class ForwardedChanges {
+class ForwardedChanges : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -36,12 +36,6 @@ class ForwardedChanges {
     bool silent = false;  // CLIENT REPLY suppresses the reply
   };
 
-  Group& group_;
-  Peers& peers_;
-  const Self& self_;
-  const Time& now_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   ReadyQueue& ready_;
   Redirects& redirects_;
   Proposer& proposer_;

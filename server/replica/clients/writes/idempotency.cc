@@ -12,7 +12,7 @@ using commands::Command;
 using commands::CommandId;
 using store::IdempotencyTable;
 
-Idempotency::Idempotency(const ClientServices& services) : group_(services.group), state_(services.state) {}
+Idempotency::Idempotency(const ClientServices& services) : ClientComponent(services) {}
 
 std::string_view Idempotency::check(const Session& session, const Command& command) const {
   const bool runs = session.transaction.open ? command.id == CommandId::kExec : command.id != CommandId::kMulti;

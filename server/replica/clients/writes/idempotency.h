@@ -11,7 +11,7 @@ namespace redraft::replica {
 // command, or to the transaction that follows or contains it. A command that reaches the log is deduplicated when it is
 // applied (StateMachine::execute_once). For a command that is refused or turns out to only read, this class looks up
 // the id after a read barrier.
-class Idempotency {
+class Idempotency : private ClientComponent {
  public:
   // The error for a command whose CLIENT ONCE was refused.
   static constexpr std::string_view kIdRefusedError =
@@ -36,9 +36,6 @@ class Idempotency {
 
  private:
   [[nodiscard]] bool in_flight(const store::IdempotencyTable::Id& id) const;
-
-  Group& group_;
-  StateMachine& state_;
 
   ProposedIds proposed_ids_;
 };

@@ -36,12 +36,7 @@ void cancel_readers(Session& session, std::size_t write) {
 
 LostWrites::LostWrites(const ClientServices& services, Redirects& redirects, Proposer& proposer,
                        ReplyOrder& reply_order)
-    : statistics_(services.statistics),
-      sessions_(services.sessions),
-      output_(services.output),
-      redirects_(redirects),
-      proposer_(proposer),
-      reply_order_(reply_order) {}
+    : ClientComponent(services), redirects_(redirects), proposer_(proposer), reply_order_(reply_order) {}
 
 void LostWrites::batch_lost(const Batch& batch, Outcome outcome) {
   Result<Payload> payload = read_payload(batch.payload.view());

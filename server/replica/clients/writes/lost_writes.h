@@ -12,7 +12,7 @@ namespace redraft::replica {
 
 // Answers proposed writes whose log entry was lost or whose outcome is unknown. A lost write gets a redirect, and a
 // write with an unknown outcome gets -INDOUBT (architecture, "Outcome of a proposed write").
-class LostWrites {
+class LostWrites : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
   using Outcome = GroupClients::Outcome;
@@ -29,9 +29,6 @@ class LostWrites {
  private:
   void lose_write(Session& session, const CommandHeader& header, Arguments arguments, Outcome outcome);
 
-  Statistics& statistics_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   Redirects& redirects_;
   Proposer& proposer_;
   ReplyOrder& reply_order_;

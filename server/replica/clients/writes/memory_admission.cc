@@ -15,13 +15,7 @@ using commands::MemoryDemand;
 
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer,
                                  ClientBudget& budget)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      sessions_(services.sessions),
-      refusals_(refusals),
-      proposer_(proposer),
-      budget_(budget) {}
+    : ClientComponent(services), refusals_(refusals), proposer_(proposer), budget_(budget) {}
 
 // As in Redis, when nothing can be evicted, refuse the commands that need memory, and a transaction that has one.
 bool MemoryAdmission::out_of_memory(const Session& session, const Command& command) {

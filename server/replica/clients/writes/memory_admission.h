@@ -19,7 +19,7 @@ namespace redraft::replica {
 // Decides whether a write fits under maxmemory and the DataLimit. A write that does not fit together with the writes in
 // flight is held (Hold::kMemory) until those writes are applied and eviction has caught up. Held writes are then
 // proposed in order of arrival, or refused if they still do not fit.
-class MemoryAdmission {
+class MemoryAdmission : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -67,10 +67,6 @@ class MemoryAdmission {
  private:
   [[nodiscard]] std::uint64_t bytes_needed(const commands::MemoryDemand& demand, bool is_transaction) const;
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  Sessions& sessions_;
   Refusals& refusals_;
   Proposer& proposer_;
   ClientBudget& budget_;

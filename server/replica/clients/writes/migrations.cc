@@ -10,11 +10,7 @@ using commands::Command;
 using commands::CommandId;
 
 Migrations::Migrations(const ClientServices& services, Proposer& proposer)
-    : group_(services.group),
-      host_(services.host),
-      sessions_(services.sessions),
-      output_(services.output),
-      proposer_(proposer) {}
+    : ClientComponent(services), proposer_(proposer) {}
 
 bool Migrations::begin(Session& session, Pending& head) {
   ServerCall call{.id = ++last_call_, .host = wanted_.host, .port = wanted_.port};

@@ -16,7 +16,7 @@ namespace redraft::replica {
 // Runs MIGRATE in three steps (commands/migrate.h): a linearizable read of the keys, a call to the target server, and a
 // log entry that deletes the keys. Only the client's own connection waits, and nothing is logged before the target has
 // the keys.
-class Migrations {
+class Migrations : private ClientComponent {
  public:
   // The reply if the deleting entry was lost. The keys were copied, so this must not be an error that clients retry.
   static constexpr std::string_view kCopiedOnly =
@@ -40,10 +40,6 @@ class Migrations {
 
   void finish(Session& session, std::string_view error);
 
-  Group& group_;
-  Host& host_;
-  Sessions& sessions_;
-  ClientOutput& output_;
   Proposer& proposer_;
   commands::Migration wanted_;
   std::map<std::uint64_t, InFlight> in_flight_;  // keyed by the number of the call

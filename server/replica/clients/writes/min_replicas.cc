@@ -5,11 +5,7 @@
 namespace redraft::replica {
 
 MinReplicas::MinReplicas(const ClientServices& services, RedisReplicas& redis_replicas)
-    : settings_(services.settings),
-      group_(services.group),
-      peers_(services.peers),
-      now_(services.now),
-      redis_replicas_(redis_replicas) {}
+    : ClientComponent(services), redis_replicas_(redis_replicas) {}
 
 // Counts the other cluster members, learners included, and the Redis replicas that have reported within
 // min-replicas-max-lag. Both kinds report once a second.

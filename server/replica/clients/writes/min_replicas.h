@@ -9,7 +9,7 @@
 namespace redraft::replica {
 
 // Enforces min-replicas-to-write and min-replicas-max-lag (redis.io/docs/management/replication).
-class MinReplicas {
+class MinReplicas : private ClientComponent {
  public:
   static constexpr std::string_view kError = "NOREPLICAS Not enough good replicas to write.";
 
@@ -29,10 +29,6 @@ class MinReplicas {
  private:
   [[nodiscard]] bool too_few_replicas(const Session& session) const;
 
-  const Settings& settings_;
-  Group& group_;
-  Peers& peers_;
-  const Time& now_;
   RedisReplicas& redis_replicas_;
 };
 

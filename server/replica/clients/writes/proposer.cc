@@ -8,8 +8,7 @@ namespace redraft::replica {
 
 using commands::MemoryDemand;
 
-Proposer::Proposer(const ClientServices& services)
-    : host_(services.host), group_(services.group), self_(services.self), sessions_(services.sessions) {}
+Proposer::Proposer(const ClientServices& services) : ClientComponent(services) {}
 
 void Proposer::add_large_write(Session& session, const Pending& pending, const CommandHeader& header,
                                Arguments arguments) {

@@ -14,7 +14,7 @@ namespace redraft::replica {
 // Proposes clients' commands to the Raft log, and records in each session which batch holds its pending writes. A
 // command that is larger than an entry is proposed in fragments as backpressure allows (Hold::kFragments). This class
 // makes no admission checks; `Writes` makes them.
-class Proposer {
+class Proposer : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -64,11 +64,6 @@ class Proposer {
   }
   void add_large_write(Session& session, const Pending& pending, const CommandHeader& header, Arguments arguments);
   void send_in_fragments(Session& session, Pieces pieces);
-
-  Host& host_;
-  Group& group_;
-  const Self& self_;
-  Sessions& sessions_;
 
   std::deque<Fragmented> fragmenting_;  // the commands that still have fragments to propose, oldest first
 };

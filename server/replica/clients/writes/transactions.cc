@@ -51,10 +51,7 @@ bool queues_node_change(std::string_view queued) {
 Transactions::Transactions(const ClientServices& services, Redirects& redirects, MinReplicas& min_replicas,
                            WatchedKeys& watched_keys, Refusals& refusals, MemoryAdmission& memory, Writes& writes,
                            Reads& reads, LocalCommands& local_commands)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      output_(services.output),
+    : ClientComponent(services),
       redirects_(redirects),
       min_replicas_(min_replicas),
       watched_keys_(watched_keys),

@@ -18,7 +18,7 @@ namespace redraft::replica {
 // Implements MULTI, EXEC, DISCARD, WATCH and UNWATCH (redis-semantics, "Transactions"). A transaction is proposed as
 // one entry, which holds the state of the watched keys followed by the queued commands in their usual encoding. The
 // functions return false if the session is held and the request has to be dispatched again.
-class Transactions {
+class Transactions : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -35,10 +35,6 @@ class Transactions {
   bool dispatch_watch(Session& session, const commands::Command& command, Arguments arguments);
   bool dispatch_exec(Session& session, const commands::Command& command);
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  ClientOutput& output_;
   Redirects& redirects_;
   MinReplicas& min_replicas_;
   WatchedKeys& watched_keys_;

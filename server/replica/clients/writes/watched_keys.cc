@@ -28,7 +28,7 @@ struct WatchedWithTicket {
 }  // namespace
 
 WatchedKeys::WatchedKeys(const ClientServices& services, ProxiedClients& proxied)
-    : group_(services.group), state_(services.state), sessions_(services.sessions), proxied_(proxied) {}
+    : ClientComponent(services), proxied_(proxied) {}
 
 void WatchedKeys::watch(Session& session, Arguments arguments) {
   ensure(state_.applied_commands() == ReadPlace::kWhole,

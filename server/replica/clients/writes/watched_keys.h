@@ -16,7 +16,7 @@ namespace redraft::replica {
 // Manages the keys that sessions have under WATCH, and observes which of them change up to this node's applied index.
 // EXEC needs the replicated history of changes, which is limited, only for the entries that are still in flight
 // (docs/internals/decisions/0034-exact-watch.md).
-class WatchedKeys final : private store::Observer {
+class WatchedKeys final : private ClientComponent, private store::Observer {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -63,9 +63,6 @@ class WatchedKeys final : private store::Observer {
   void database_changed(std::uint32_t db) override;
   void key_missed(std::uint32_t, std::string_view) override {}
 
-  Group& group_;
-  StateMachine& state_;
-  Sessions& sessions_;
   ProxiedClients& proxied_;
 
   std::map<std::uint32_t, std::map<std::string, Key, std::less<>>> databases_;

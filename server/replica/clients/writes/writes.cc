@@ -61,11 +61,7 @@ void note_protocol(const Session& session, CommandHeader& header) {
 Writes::Writes(const ClientServices& services, Backpressure& backpressure, Redirects& redirects,
                MinReplicas& min_replicas, Idempotency& idempotency, Refusals& refusals, Proposer& proposer,
                MemoryAdmission& memory, ProxySessions& proxy_sessions)
-    : host_(services.host),
-      group_(services.group),
-      state_(services.state),
-      self_(services.self),
-      output_(services.output),
+    : ClientComponent(services),
       backpressure_(backpressure),
       redirects_(redirects),
       min_replicas_(min_replicas),

@@ -17,7 +17,7 @@
 namespace redraft::replica {
 
 // Decides whether a client's write may enter the log now, and proposes it.
-class Writes {
+class Writes : private ClientComponent {
  public:
   using Arguments = std::span<const std::string_view>;
 
@@ -53,11 +53,6 @@ class Writes {
   std::optional<bool> check_memory(Session& session, const commands::Command& command, Arguments arguments,
                                    std::size_t size, bool is_commit, commands::MemoryDemand& demand);
 
-  Host& host_;
-  Group& group_;
-  StateMachine& state_;
-  const Self& self_;
-  ClientOutput& output_;
   Backpressure& backpressure_;
   Redirects& redirects_;
   MinReplicas& min_replicas_;
