@@ -10,7 +10,7 @@ add_library(net_transport
   handle.cc doorbell.cc clock.cc entropy.cc wake_timer.cc listen_address.cc listener.cc frame_reader.cc link.cc
   name_lookup.cc connector.cc dialer.cc peer_network.cc loop_relay.cc kept_sockets.cc server_calls.cc process.cc
   process_view.cc allocator.cc cgroup.cc disk_use.cc config_file.cc keepalive_thread.cc io/thread.cc io/threads.cc
-  clients/client.cc clients/client_address.cc clients/client_eviction.cc clients/clients.cc clients/io_dispatcher.cc
+  clients/client.cc clients/client_address.cc clients/clients.cc clients/io_dispatcher.cc
   peer_close.cc polled_socket.cc lingering_sockets.cc cpu_monitor.cc tcp_counters.cc mounts.cc)
 target_link_libraries(net_transport PUBLIC warnings basics resp multiplex net_tls PkgConfig::libuv Threads::Threads log)
 # The kernel's TCP header conflicts with that of the C library.

@@ -5,6 +5,8 @@
 #include <new>
 #include <utility>
 
+#include "server/replica/client_limits.h"
+
 namespace redraft::proxy {
 namespace {
 
@@ -12,7 +14,7 @@ constexpr std::uint64_t kIdleAfter_ms = 1000;
 constexpr std::size_t kUncountedMax = 4096;
 constexpr std::size_t kTurnBacklogMax = std::size_t{1} << 20;  // of a long request that waits for its leader
 constexpr std::size_t kLeaderlessTurnMax = std::size_t{16} << 20;
-constexpr std::uint64_t kStalledMax_ms = 5'000;
+constexpr std::uint64_t kStalledMax_ms = std::uint64_t{1000} * replica::client_limits::kShortProxy.patience_s;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
 }  // namespace

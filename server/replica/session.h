@@ -20,6 +20,7 @@
 #include "server/commands/memory/memory_demand.h"
 #include "server/commands/watch.h"
 #include "server/proxy_protocol/refusals.h"
+#include "server/replica/client_limits.h"
 #include "server/replica/arrival_times.h"
 #include "server/replica/host.h"
 #include "server/replica/idempotency_key.h"
@@ -172,8 +173,7 @@ struct TrackingState {
 struct BudgetUse {
   enum class Turn : std::uint8_t { kNone, kGiven, kLastTry };
   Turn turn = Turn::kNone;
-  std::uint32_t stalled_s = 0;
-  std::uint64_t moved_bytes = 0;  // sent and received until a second ago
+  StallWatch stall;               // of the bytes that it sends and receives
   std::size_t name_bytes = 0;     // of its channels and tracked prefixes
   std::size_t watched_bytes = 0;
   std::optional<resp::ReplyScanner> skipped;  // finds the end of a request that is too large

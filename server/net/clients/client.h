@@ -135,13 +135,9 @@ class Client final : private multiplex::ByteStream::Owner {
   std::size_t counted_bytes = 0;  // this client's unparsed input bytes, as last added to the total of all clients
   std::size_t kept_bytes = 0;     // capacity of the large output buffer that this client may keep while it is empty
   std::size_t counted_unsent = 0;
-  std::uint64_t crowd_place = 0;  // position in the queue of clients that wait for client-memory-max; 0 if not queued
-  std::uint64_t stuck_at = 0;  // the session's bytes_out at the last check for a client that does not read its replies
-  std::uint32_t stuck_s = 0;
-
-  // The following members are bookkeeping for the class `ClientEviction`.
-  std::size_t counted_memory = 0;
-  std::uint64_t memory_epoch = 0;
+  std::uint64_t crowd_place = 0;   // position in the queue of clients that wait for client-memory-max; 0 if not queued
+  replica::StallWatch stuck;       // of its replies, while its requests wait for that
+  std::size_t counted_memory = 0;  // its memory, as last added to the total for maxmemory-clients
 
  private:
   struct Write;

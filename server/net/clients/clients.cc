@@ -16,6 +16,8 @@
 namespace redraft::net {
 namespace {
 
+namespace limits = replica::client_limits;
+
 // Pause reading from a client whose next request has to wait once it has this many unparsed bytes. The limit does not
 // apply to a request that is merely incomplete.
 constexpr std::size_t kHeldInputMax = std::size_t{1} << 20;
@@ -24,10 +26,9 @@ constexpr std::size_t kShortRequestMax = 256;
 
 // These apply while the unparsed input of all clients exceeds client-memory-max. Clients with at most kCrowdInputMin
 // unparsed bytes are still read, so that short requests get through. The others are read one at a time. The client
-// being read is closed if it sends less than kCrowdPace bytes per second for kCrowdPatience_s seconds.
+// being read stalls if it sends less than kCrowdPace bytes per second.
 constexpr std::size_t kCrowdInputMin = 1024;
 constexpr std::size_t kCrowdPace = 16384;
-constexpr std::uint32_t kCrowdPatience_s = 5;
 
 // Emptied output buffers are kept for reuse for up to a second. This limits the size of one.
 constexpr std::size_t kKeptOutputMax = std::size_t{1} << 20;
@@ -161,7 +162,7 @@ void Clients::check_input(Client& client) {
   const std::uint64_t unparsed = client.unparsed_bytes();
   if (client.closed()) return;
   count_input(client);
-  if (settings_.maxmemory_clients != 0) eviction_.count(client);
+  if (settings_.maxmemory_clients != 0) count_memory(client);
   if (serves_beside_script_ && !session.idle()) client.pause(Client::Pause::kScript);
   if (is_full(client)) {
     client.session().notify_host_after_input = true;
@@ -218,11 +219,10 @@ void Clients::report_close(std::uint64_t number) {
 bool Clients::is_stuck(Client& client) {
   const replica::Session& session = client.session();
   const bool waits = client.paused(Client::Pause::kFull) && session.held(replica::Hold::kSlowReader);
-  client.stuck_s = waits && session.bytes_out == client.stuck_at ? client.stuck_s + 1 : 0;
-  client.stuck_at = session.bytes_out;
-  if (client.stuck_s < kCrowdPatience_s) return false;
+  client.stuck.check(session.bytes_out, 1, !waits);
+  if (!client.stuck.has_outlasted(limits::kInputOfOne)) return false;
   say::warning("Closing client id={} addr={}: its query buffer is full and it has read no reply for {} seconds",
-               session.id(), session.address().peer, kCrowdPatience_s);
+               session.id(), session.address().peer, limits::kInputOfOne.patience_s);
   return true;
 }
 
@@ -245,7 +245,7 @@ void Clients::leave_crowd(Client& client) {
   const bool first = crowd_.begin()->second == &client;
   crowd_.erase(std::exchange(client.crowd_place, 0));
   if (!first) return;
-  first_bytes_ = first_idle_s_ = 0;
+  first_in_crowd_ = {};
   if (!crowd_.empty()) crowd_.begin()->second->resume(Client::Pause::kCrowd);
 }
 
@@ -268,10 +268,8 @@ void Clients::resume_crowd() {
 void Clients::watch_crowd() {
   for (const auto& [number, client] : by_number_) count_input(*client);
   Client& first = *crowd_.begin()->second;
-  const bool moves = first.counted_bytes >= first_bytes_ + kCrowdPace;
-  first_idle_s_ = moves || crowd_.size() == 1 ? 0 : first_idle_s_ + 1;
-  first_bytes_ = first.counted_bytes;
-  if (first_idle_s_ < kCrowdPatience_s) return;
+  first_in_crowd_.check(first.counted_bytes, kCrowdPace, crowd_.size() == 1);
+  if (!first_in_crowd_.has_outlasted(limits::kInputOfAll)) return;
   say::warning(
       "Evicting client: id={} addr={} (stalled after {} bytes of a request, while other clients wait for "
       "client-memory-max)",
@@ -293,7 +291,9 @@ void Clients::check_output(Client& client, std::uint64_t now_us) {
 void Clients::drop(Client& client) {
   if (client.closed()) return;
   client.close();
-  eviction_.forget(client);
+  ensure(client.counted_memory <= memory_bytes_ && client.counted_bytes <= unparsed_bytes_,
+         "the totals include each client");
+  memory_bytes_ -= client.counted_memory;
   unparsed_bytes_ -= client.counted_bytes;
   unsent_bytes_ -= std::exchange(client.counted_unsent, 0);
   leave_crowd(client);
@@ -336,7 +336,7 @@ void Clients::serve(Client& client, std::uint64_t now_us) {
   const bool had_unsent = client.counted_unsent > 0;
   flush(client);
   if (client.closed()) return;
-  if (settings_.maxmemory_clients != 0) eviction_.count(client);
+  if (settings_.maxmemory_clients != 0) count_memory(client);
   if (client.finished()) return leaving_.push_back(client.number());
   if (had_unsent || client.unsent_bytes() > 0) {
     check_output(client, now_us);  // this also resets the soft limit's timer once all output is written
@@ -390,12 +390,18 @@ void Clients::drop_gently(Client& client) {
 void Clients::keep_memory_bound() {
   const std::uint64_t max = sink_.clients_memory_max();
   if (max == 0) return;
-  if (eviction_.idle()) recount_memory();
-  if (eviction_.bytes() < max) return;
-  std::vector<Client*> all;
-  all.reserve(by_number_.size());
-  for (const auto& [number, client] : by_number_) all.push_back(client.get());
-  for (Client* client : eviction_.choose(std::move(all), max)) evict(*client);
+  if (!counts_memory_) recount_memory();
+  if (memory_bytes_ < max) return;
+  std::vector<Client*> oldest_first;
+  oldest_first.reserve(by_number_.size());
+  for (const auto& [number, client] : by_number_) oldest_first.push_back(client.get());
+  std::ranges::sort(oldest_first, {}, &Client::number);
+  replica::Victims<Client> victims(limits::kMaxmemoryClients);
+  for (Client* client : oldest_first) {
+    victims.add(*client, client->counted_memory, client->counted_memory, client->session().no_evict);
+  }
+  for (Client* client : victims.choose([max](std::uint64_t left, std::uint64_t) { return left >= max; }))
+    evict(*client);
 }
 
 void Clients::evict(Client& client) {
@@ -406,9 +412,15 @@ void Clients::evict(Client& client) {
   drop(client);
 }
 
+void Clients::count_memory(Client& client) {
+  const std::size_t memory = client.session().memory();
+  memory_bytes_ += memory - std::exchange(client.counted_memory, memory);
+}
+
 void Clients::recount_memory() {
-  eviction_.begin();
-  for (const auto& [number, client] : by_number_) eviction_.count(*client);
+  counts_memory_ = settings_.maxmemory_clients != 0;
+  if (!counts_memory_) return;
+  for (const auto& [number, client] : by_number_) count_memory(*client);
 }
 
 bool Clients::may_keep_output(Client& client, std::size_t capacity) {
@@ -472,11 +484,7 @@ void Clients::sweep(std::uint64_t now_us) {
     kept_bytes_ = 0;
   }
   if (!crowd_.empty()) watch_crowd();
-  if (settings_.maxmemory_clients != 0) {
-    recount_memory();
-  } else {
-    eviction_.end();
-  }
+  recount_memory();
   if (settings_.output_normal.soft_bytes == 0 && settings_.output_pubsub.soft_bytes == 0) return;
   std::vector<Client*> behind;
   for (const auto& [number, client] : by_number_) {

@@ -15,7 +15,6 @@
 
 #include "server/multiplex/accepted_links.h"
 #include "server/net/clients/client.h"
-#include "server/net/clients/client_eviction.h"
 #include "server/net/clients/client_sink.h"
 #include "server/net/clients/io_dispatcher.h"
 #include "server/net/handle.h"
@@ -144,6 +143,7 @@ class Clients final : public ClientOwner {
   void drop_gently(Client& client);
   void keep_memory_bound();
   void evict(Client& client);
+  void count_memory(Client& client);
   void recount_memory();
 
   ClientSink& sink_;
@@ -170,13 +170,14 @@ class Clients final : public ClientOwner {
       // Clients that wait for client-memory-max (Client::Pause::kCrowd), in order of arrival. Only the first is read.
       crowd_;
   std::uint64_t next_crowd_place_ = 1;
-  std::size_t first_bytes_ = 0;  // unparsed bytes of the first client in `crowd_` at the last once-a-second check
-  std::uint32_t first_idle_s_ = 0;
+  replica::StallWatch first_in_crowd_;
+  // The memory of all clients. It is kept up to date only with maxmemory-clients, so that other nodes pay nothing.
+  std::size_t memory_bytes_ = 0;
+  bool counts_memory_ = false;
   std::vector<char> sealed_input_;     // shared buffer for ciphertext; empty until the first TLS client connects
   std::deque<std::uint64_t> leaving_;  // numbers of the clients to be closed; some may be closed already
   Pass pass_;
   Relay relay_;
-  ClientEviction eviction_;
   // Closed clients, which are reported to the replica at the start of the next event loop iteration.
   std::vector<std::unique_ptr<Client>> gone_;
   IoDispatcher io_{[this](Client& client, std::string_view reason) { give_up(client, reason); }};

@@ -17,7 +17,6 @@ constexpr std::size_t kSmallHolderBytes = std::size_t{8} << 10;
 // A holder has stalled if it moves less than this fraction of its memory in a second, and less than kPromptBytes.
 constexpr std::uint64_t kProgressPerSecond = 32;
 constexpr std::uint64_t kPromptBytes = std::uint64_t{1} << 20;
-constexpr std::uint32_t kStalledMax_s = 2;
 // Clients are served only between long commands, so a second counts only after this many event loop iterations.
 constexpr std::uint64_t kTurnsPerSecondMin = 8;
 // How long the first waiter waits for memory that nobody frees. Stalled clients are closed before the longer time.
@@ -36,7 +35,7 @@ bool waits_for_node(const Session& session) {
 // Among clients of similar size, those that have stalled or leave output unread are closed before those that work, such
 // as the publisher whose subscribers lag.
 std::size_t eviction_weight(const Session* session) {
-  if (session->budget.stalled_s != 0) return 4 * session->memory();
+  if (session->budget.stall.is_stalled()) return 4 * session->memory();
   // The socket has not been offered this turn's replies yet, so a short one is no sign of a slow client.
   const std::size_t unsent = session->unsent();
   const bool lags = session->subscribed() || session->output_at_host != 0 || unsent > Session::kUnsentMin;
@@ -48,24 +47,26 @@ std::size_t request_bytes(const Session& session) {
   return session.input.size() + session.transaction.commands.size() + session.arena.size();
 }
 
-std::uint64_t newly_moved_bytes(const Session& session) {
-  return session.traffic.bytes_in() + session.bytes_out - session.budget.moved_bytes;
+std::uint64_t traffic_of(const Session& session) {
+  return session.traffic.bytes_in() + session.bytes_out;
 }
 
 std::uint64_t bytes_moved_by_large_transfers(Sessions& sessions) {
   std::uint64_t moved = 0;
   sessions.for_each([&](const Session& session) {
-    if (request_bytes(session) + session.unsent() >= kLargeHolderBytes) moved += newly_moved_bytes(session);
+    if (request_bytes(session) + session.unsent() < kLargeHolderBytes) return;
+    moved += session.budget.stall.moved(traffic_of(session));
   });
   return moved;
 }
 
 // A client is not to blame for its small share of a busy network. A slow client that holds up all other large transfers
 // leaves the network idle.
-bool makes_progress(const Session& session, bool network_is_busy) {
-  if (session.is_queued_at_proxy) return true;
-  if (network_is_busy) return newly_moved_bytes(session) != 0 || session.waits_for_link;
-  return newly_moved_bytes(session) > std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
+void check_progress(Session& session, bool matters, bool network_is_busy) {
+  const std::uint64_t share = std::min<std::uint64_t>(session.memory() / kProgressPerSecond, kPromptBytes);
+  const bool is_excused =
+      !matters || waits_for_node(session) || session.is_queued_at_proxy || (network_is_busy && session.waits_for_link);
+  session.budget.stall.check(traffic_of(session), network_is_busy ? 1 : share + 1, is_excused);
 }
 
 void free_empty_buffers(Session& session) {
@@ -303,20 +304,21 @@ void ClientBudget::tick(bool writes_wait, bool writes_advance) {
   if (judges) turns_since_judged_ = 0;
   const bool network_is_busy = judges && bytes_moved_by_large_transfers(sessions_) > kPromptBytes;
   std::uint64_t held = 0;
-  std::vector<Session*> stalled;
+  const ClientLimit& limit = client_limits::kShortNode;
+  Victims<Session> stalled(limit);
+  Session* stalled_receiver = nullptr;
   sessions_.for_each([&](Session& session) {
     if (is_half_used) free_empty_buffers(session);
     const std::size_t memory = session.memory();
     held += memory;
     if (!judges) return;
-    const bool moves = makes_progress(session, network_is_busy);
-    session.budget.moved_bytes += newly_moved_bytes(session);
     const bool matters = memory >= (is_half_used ? kSmallHolderBytes : kLargeHolderBytes) || session.id() == receiver_;
-    const bool stalls = matters && !moves && !waits_for_node(session);
-    session.budget.stalled_s = stalls ? session.budget.stalled_s + 1 : 0;
-    if (is_short && session.budget.stalled_s >= kStalledMax_s && !session.no_evict) stalled.push_back(&session);
+    check_progress(session, matters, network_is_busy);
+    if (!is_short || !session.budget.stall.has_outlasted(limit) || limit.spares(session.no_evict)) return;
+    stalled.add(session, memory, memory, session.no_evict);
+    if (session.id() == receiver_) stalled_receiver = &session;
   });
-  evict_stalled(stalled);
+  evict_stalled(stalled, stalled_receiver);
   const std::size_t unsent = host_.unsent_to_clients();
   if (unsent + kPromptBytes < std::exchange(unsent_at_tick_, unsent)) progress_us_ = now_.monotonic_us;
   // The size of some memory is not known: half-written replies, large requests, large messages to other shards, and the
@@ -328,15 +330,13 @@ void ClientBudget::tick(bool writes_wait, bool writes_advance) {
 }
 
 // Closes the largest ones until the others hold too little to be the cause, and the one that keeps its turn.
-void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
-  std::ranges::stable_sort(stalled, {}, &Session::memory);
-  std::uint64_t held = 0;
-  for (Session* const session : stalled) {
-    held += session->memory();
-    const bool is_spared = session->memory() < kLargeHolderBytes && machine_.free_with_quarters(1) != 0;
-    const std::uint64_t allowed = machine_.budget() / (is_spared ? 2 : 8);
-    if (held > allowed || session->id() == receiver_) evict(*session);
-  }
+void ClientBudget::evict_stalled(Victims<Session>& stalled, Session* receiver) {
+  std::vector<Session*> chosen = stalled.choose([this](std::uint64_t left, std::uint64_t bytes) {
+    const bool is_spared = bytes < kLargeHolderBytes && machine_.free_with_quarters(1) != 0;
+    return left > machine_.budget() / (is_spared ? 2 : 8);
+  });
+  if (receiver != nullptr && !std::ranges::contains(chosen, receiver)) chosen.push_back(receiver);
+  for (Session* const session : chosen) evict(*session);
 }
 
 // Frees the clients' empty buffers. If the clients still exceed their budget by half of the node's own memory, closes
@@ -344,25 +344,19 @@ void ClientBudget::evict_stalled(std::vector<Session*>& stalled) {
 void ClientBudget::evict_largest() {
   if (now_.monotonic_us < next_eviction_us_) return;
   next_eviction_us_ = now_.monotonic_us + kEvictionInterval_us;
-  std::vector<Session*> holders;
-  std::uint64_t held = 0;
+  Victims<Session> holders(client_limits::kFullNode);
   sessions_.for_each([&](Session& session) {
     free_empty_buffers(session);
     if (session.evicted || (session.closing && session.unsent() == 0 && session.pending.empty())) return;
-    holders.push_back(&session);
-    held += session.memory();
+    holders.add(session, session.memory(), eviction_weight(&session), session.no_evict);
   });
   machine_.sample();
   if (machine_.free_with_quarters(2) != 0) return;
-  std::ranges::stable_sort(holders, std::greater(), eviction_weight);
   const std::uint64_t wanted = (machine_.free_with_quarters(3) == 0 ? 4 : 2) * machine_.buffer_bytes();
-  std::uint64_t freed = 0;
-  for (Session* const session : holders) {
-    const std::size_t memory = session->memory();
-    if (freed >= wanted || (memory < kLargeHolderBytes && held < freed + wanted)) return;
-    freed += memory;
-    evict(*session);
-  }
+  const auto must_go = [held = holders.held(), wanted](std::uint64_t left, std::uint64_t bytes) {
+    return held - left < wanted && (bytes >= kLargeHolderBytes || left >= wanted);
+  };
+  for (Session* const session : holders.choose(must_go)) evict(*session);
 }
 
 // Closer tells a proxy not to send the client's requests again, but that message would wait behind unread replies.

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <vector>
 
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
@@ -85,7 +84,7 @@ class ClientBudget : private ClientComponent {
   [[nodiscard]] std::deque<Waiter>::iterator next_waiter();
   void end_turns();
   void resume_throttled();
-  void evict_stalled(std::vector<Session*>& stalled);
+  void evict_stalled(Victims<Session>& stalled, Session* receiver);
   void evict_largest();
   void evict(Session& session);
 

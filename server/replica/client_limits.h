@@ -1,0 +1,96 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "base/check.h"
+
+// When a node or a proxy closes a client because of memory (docs/internals/decisions/0038-memory-budget.md).
+
+namespace redraft::replica {
+
+struct ClientLimit {
+  std::uint32_t patience_s = 0;  // for how long a client may stall at the limit; with 0, progress does not save it
+  bool spares_no_evict = false;  // CLIENT NO-EVICT ON exempts a client
+
+  [[nodiscard]] constexpr bool spares(bool no_evict) const { return no_evict && spares_no_evict; }
+};
+
+namespace client_limits {
+
+// The clients together hold more than maxmemory-clients.
+inline constexpr ClientLimit kMaxmemoryClients{.patience_s = 0, .spares_no_evict = true};
+// Requests wait for the node's memory budget.
+inline constexpr ClientLimit kShortNode{.patience_s = 2, .spares_no_evict = true};
+// The clients exceed that budget so far that the process could be killed.
+inline constexpr ClientLimit kFullNode{.patience_s = 0, .spares_no_evict = false};
+// The unparsed input of all clients exceeds client-memory-max, and others wait for the rest of this client's request.
+inline constexpr ClientLimit kInputOfAll{.patience_s = 5, .spares_no_evict = false};
+// This client's unparsed input exceeds client-memory-max, and waits until the client reads its replies.
+inline constexpr ClientLimit kInputOfOne{.patience_s = 5, .spares_no_evict = false};
+// A proxy's clients hold a large part of its free memory.
+inline constexpr ClientLimit kShortProxy{.patience_s = 5, .spares_no_evict = false};
+
+}  // namespace client_limits
+
+// Counts the seconds in a row in which a client has held others up and has moved too few bytes.
+class StallWatch {
+ public:
+  // Call it once a second. `total` counts the client's bytes, and must have grown by `needed` unless it `is_excused`.
+  void check(std::uint64_t total, std::uint64_t needed, bool is_excused) {
+    stalled_s_ = is_excused || moved(total) >= needed ? 0 : stalled_s_ + 1;
+    total_ = total;
+  }
+  // Returns the bytes since the last check.
+  [[nodiscard]] std::uint64_t moved(std::uint64_t total) const { return total - std::min(total, total_); }
+  [[nodiscard]] bool is_stalled() const { return stalled_s_ != 0; }
+  [[nodiscard]] bool has_outlasted(const ClientLimit& limit) const { return stalled_s_ >= limit.patience_s; }
+
+ private:
+  std::uint64_t total_ = 0;
+  std::uint32_t stalled_s_ = 0;
+};
+
+// Chooses the clients to close at a limit.
+template <class Client>
+class Victims {
+ public:
+  explicit Victims(const ClientLimit& limit) : limit_(limit) {}
+
+  // The memory of an exempt client counts too. Of equal weights, the one that is added first is closed first.
+  void add(Client& client, std::uint64_t bytes, std::uint64_t weight, bool no_evict) {
+    held_ += bytes;
+    if (!limit_.spares(no_evict)) holders_.push_back({&client, bytes, weight});
+  }
+  [[nodiscard]] std::uint64_t held() const { return held_; }
+
+  // Returns the heaviest clients, up to the first for which `must_go(left, bytes)` is false. `bytes` is the memory of
+  // that client, and `left` that of all clients that are not chosen yet.
+  [[nodiscard]] std::vector<Client*> choose(auto must_go) {
+    std::ranges::stable_sort(holders_, std::greater(), &Holder::weight);
+    std::vector<Client*> chosen;
+    std::uint64_t left = held_;
+    for (const Holder& holder : holders_) {
+      ensure(holder.bytes <= left, "the clients that are left hold at least the next one's memory");
+      if (!must_go(left, holder.bytes)) break;
+      left -= holder.bytes;
+      chosen.push_back(holder.client);
+    }
+    return chosen;
+  }
+
+ private:
+  struct Holder {
+    Client* client = nullptr;
+    std::uint64_t bytes = 0;
+    std::uint64_t weight = 0;
+  };
+
+  const ClientLimit& limit_;
+  std::vector<Holder> holders_;
+  std::uint64_t held_ = 0;
+};
+
+}  // namespace redraft::replica
