@@ -44,7 +44,6 @@ class Effects final : public store::Observer {
 
   // From now until the stream ends, a replica may read it that has no TTLs on hash fields.
   void guard_field_ttls() { guards_field_ttls_ = true; }
-  [[nodiscard]] bool guards_field_ttls() const { return guards_field_ttls_; }
   // Returns the kinds of data that the stream has carried since it began.
   [[nodiscard]] rdb::Extras extras() const { return extras_; }
   // These send what the RDB file of a full resync lacks. Replicas that have it already do not change. The first sends

@@ -111,8 +111,6 @@ class ConnectionState {
   }
   // Returns true if the next command or transaction has an idempotency key (CLIENT ONCE) and can be resent unchanged.
   [[nodiscard]] bool has_id() const { return has_id_ && !watch_.active && !transaction_.aborted; }
-  // Returns the last request if it was a CLIENT ONCE outside a transaction, and otherwise an empty string.
-  [[nodiscard]] const std::string& once_request() const { return once_; }
 
   // Returns true if this connection's reads depend only on its user, protocol and database.
   [[nodiscard]] bool reads_plainly() const;

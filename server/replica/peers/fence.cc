@@ -52,7 +52,6 @@ std::string_view Fence::state() const {
   return record_.cause == Cause::kDisplaced ? "displaced" : "superseded";
 }
 
-// Each text begins with "The group" or "The shard", by which proxies before release 0.5.0 know that it is final.
 std::string Fence::explanation() const {
   if (!refuses_data()) return {};
   if (!raised()) {
