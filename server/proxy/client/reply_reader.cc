@@ -6,15 +6,12 @@
 
 namespace redraft::proxy {
 
-ReplyReader::Piece ReplyReader::read(std::string_view& input) {
-  const std::string_view bytes = input.substr(0, scanner_.scan(input));
-  input.remove_prefix(bytes.size());
+ReplyReader::Piece ReplyReader::read_part(std::string_view bytes) {
   if (is_passing()) {
     const Piece::Kind kind = state_ == State::kPassing ? Piece::Kind::kPart : Piece::Kind::kDropped;
     if (scanner_.ended()) state_ = State::kCollecting;
     return {kind, bytes};
   }
-  if (scanner_.ended() && partial_.empty()) return {Piece::Kind::kReply, bytes};
   append_to(partial_, bytes);
   if (!scanner_.ended()) return {Piece::Kind::kCollected};
   taken_ = std::exchange(partial_, {});
@@ -36,12 +33,6 @@ std::string_view ReplyReader::begin_passing() {
 void ReplyReader::drop_rest() {
   ensure(state_ == State::kPassing, "only the rest of a reply that is passed on is dropped");
   state_ = State::kDropping;
-}
-
-void ReplyReader::append(std::string_view reply, std::string& output) {
-  const bool is_taken = reply.data() == taken_.data() && reply.size() == taken_.size();
-  if (is_taken) return move_to_end(output, std::exchange(taken_, {}));
-  append_to(output, reply);
 }
 
 void ReplyReader::reset() {

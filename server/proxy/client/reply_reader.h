@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "resp/reply_scanner.h"
 #include "server/proxy/memory/buffers.h"
@@ -29,7 +30,12 @@ class ReplyReader {
   };
 
   // Removes the next piece from `input`. Its bytes are valid until `release`.
-  [[nodiscard]] Piece read(std::string_view& input);
+  [[nodiscard]] Piece read(std::string_view& input) {
+    const std::string_view bytes = input.substr(0, scanner_.scan(input));
+    input.remove_prefix(bytes.size());
+    const bool is_whole = !is_passing() && scanner_.ended() && partial_.empty();
+    return is_whole ? Piece{Piece::Kind::kReply, bytes} : read_part(bytes);
+  }
   // Makes the header and each element of the next reply count as replies, if that is an array.
   void split_next_array();
   // Returns what was collected, which is valid until `release`. The rest of the reply follows as kPart.
@@ -37,7 +43,11 @@ class ReplyReader {
   // Makes the rest of that reply kDropped.
   void drop_rest();
   // Appends a reply to `output`. A collected one is moved there, so its bytes are no longer valid.
-  void append(std::string_view reply, std::string& output);
+  void append(std::string_view reply, std::string& output) {
+    const bool is_taken = reply.data() == taken_.data() && reply.size() == taken_.size();
+    if (is_taken) return move_to_end(output, std::exchange(taken_, {}));
+    append_to(output, reply);
+  }
   void release() {
     if (!taken_.empty()) std::string().swap(taken_);
   }
@@ -57,6 +67,8 @@ class ReplyReader {
   [[nodiscard]] std::size_t expected_size() const { return partial_.size() + scanner_.needed(); }
 
  private:
+  [[nodiscard]] Piece read_part(std::string_view bytes);
+
   enum class State : std::uint8_t { kCollecting, kPassing, kDropping };
 
   State state_ = State::kCollecting;
