@@ -20,7 +20,7 @@ using commands::equals_ignoring_case;
 
 // Limits on the requests that are kept for replay at a new leader. If the leader changes, a connection that has
 // exceeded kTransactionMax or kOptionRequestsMax is closed. If it has exceeded kWatchMax, its next EXEC runs nothing.
-constexpr std::size_t kWatchMax = std::size_t{1} << 20;
+constexpr std::size_t kWatchMax = std::size_t{4} << 20;  // of descriptions, which are up to four times the requests
 constexpr std::size_t kOptionRequestsMax = 1024;
 
 bool may_change_state(const commands::Command& command) {

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Proxied, die_with_parent, wait_for
+from cluster import Proxied, StandaloneProxy, die_with_parent, wait_for
 from resp import Connection
 from sessions.failures import KILL, fail_leader, leader_of, wait_until_whole
 from shards.routing import Movable, pipeline, plain, transaction
@@ -101,6 +101,13 @@ class Failover(unittest.TestCase):
                     self.assertEqual(len(plain(reply)), 1, key)
                 else:
                     self.assertIsNone(plain(reply), key)
+
+    def test_almost_a_mebibyte_of_short_keys_stays_watched(self):
+        with Proxied(3, short_timeout=True) as cluster, StandaloneProxy(cluster.nodes) as proxy:
+            client = self.enterContext(proxy.connect())
+            client.ask("WATCH", *(f"key:{number}" for number in range(65_000)))
+            cluster.hand_over()
+            self.assertEqual(plain(execute(client)), [1])
 
     def test_a_flush_changes_only_the_keys_that_existed(self):
         with Proxied(3, short_timeout=True) as cluster:
