@@ -17,8 +17,8 @@ constexpr std::uint32_t kIdConflictsMax = 20;
 std::string Handshake::begin(std::optional<InterruptedWait> wait) {
   pending_ = true;
   wait_ = wait;
-  if (!wait) wait.emplace();
-  protocol::AttachClient client{.client_id = client_id_, .waited_ms = wait->waited_ms, .rank = wait->rank};
+  const auto [waited_ms, rank] = wait.value_or(InterruptedWait{});
+  protocol::AttachClient client{.client_id = client_id_, .waited_ms = waited_ms, .rank = rank};
   if (origin_.by_tls || ticket_ != 0) client.uses_tls = origin_.by_tls;
   if (ticket_ != 0) client.ticket = ticket_;
   return protocol::encode(protocol::Handshake{origin_.local, client});
