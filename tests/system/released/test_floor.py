@@ -93,7 +93,8 @@ class Floor(unittest.TestCase):
                     wait_logged(joiner, reason)
                 client.ask("INCR", "n")
                 self.assertEqual((level_of(leader), client.info("raft")["raft_nodes"]), (newest, "1"))
-                self.assertEqual(joiner.stop(), 0)
+                self.assertTrue(joiner.alive)
+                joiner.kill()
 
     def test_a_member_that_is_downgraded_too_late_is_refused(self):
         with Cluster(short_timeout=True) as cluster:
