@@ -18,6 +18,8 @@ from shards.sharded import NO_SLOTS, SLOTS, ask, cluster_info
 
 PROXY_SECRET = ("--proxy-secret", "of the proxies")
 ANY_SIZE = 1 << 16
+# A node stands for a machine with its own CPUs. If it waited for those of other tests, a leader would hand over.
+BEFORE_OTHER_TESTS = ("nice", "-n", "-10")
 
 
 def can_make_hosts():
@@ -51,7 +53,7 @@ class Hosts(contextlib.ExitStack):
         Cluster.live.append(self)
         self.callback(Cluster.live.remove, self)
         own = self.size * self.shards + 1
-        self.wire = self.spawn(BUILD / "faulty_wire", str(own))
+        self.wire = self.spawn(*BEFORE_OTHER_TESTS, BUILD / "faulty_wire", str(own))
         self.connect_host(own)
         for first in range(1, own, self.size):
             numbers = range(first, first + self.size)
@@ -93,10 +95,10 @@ class Hosts(contextlib.ExitStack):
         members = ",".join(f"{i + 1}=10.78.0.{other}:{PORT}@{PEER_PORT}" for i, other in enumerate(numbers))
         directory = self.directory / f"host{number}"
         node = Process(directory, PORT, [
-            "nsenter", "-t", holder.pid, "-n", SERVER, "--port", PORT, "--bind", "0.0.0.0", "--dir", directory,
-            "--node-id", numbers.index(number) + 1, "--initial-cluster", members, "--cluster-secret", "of the nodes",
-            *PROXY_SECRET, "--protected-mode", "no", "--enable-debug-command", "yes", *Cluster.sizes,
-            *(NO_SLOTS if self.shards > 1 else ()), *self.options])
+            *BEFORE_OTHER_TESTS, "nsenter", "-t", holder.pid, "-n", SERVER, "--port", PORT, "--bind", "0.0.0.0",
+            "--dir", directory, "--node-id", numbers.index(number) + 1, "--initial-cluster", members,
+            "--cluster-secret", "of the nodes", *PROXY_SECRET, "--protected-mode", "no",
+            "--enable-debug-command", "yes", *Cluster.sizes, *(NO_SLOTS if self.shards > 1 else ()), *self.options])
         node.host, node.number = f"10.78.0.{number}", number
         node.start()
         self.callback(node.kill)
@@ -163,13 +165,13 @@ def starve(node, spared=None):
                 os.sched_setaffinity(thread, cpus)
                 os.setpriority(os.PRIO_PROCESS, thread, niceness)
 
-    cpus = os.sched_getaffinity(0)
+    cpus, usual = os.sched_getaffinity(0), os.getpriority(os.PRIO_PROCESS, node.pid)
     with busy_loop({min(cpus)}):
         schedule({min(cpus)}, 19)
         try:
             yield
         finally:
-            schedule(cpus, os.getpriority(os.PRIO_PROCESS, 0))
+            schedule(cpus, usual)
 
 
 # Each takes the hosts and one node.
