@@ -15,6 +15,7 @@
 #include "base/grow_buffer.h"
 #include "server/net/clock.h"
 #include "server/net/peer_close.h"
+#include "server/net/say.h"
 #include "server/proxy_protocol/requests.h"
 
 namespace redraft::net {
@@ -522,6 +523,16 @@ void Client::take_written(std::size_t size) {
   } else {
     clients_.count_unsent(*this);
   }
+}
+
+bool Client::is_stuck() {
+  const replica::ClientLimit& limit = replica::client_limits::kInputOfOne;
+  const bool waits = paused(Pause::kFull) && session_.held(replica::Hold::kSlowReader);
+  reading_replies_.check(session_.bytes_out, 1, !waits);
+  if (!reading_replies_.has_outlasted(limit)) return false;
+  say::warning("Closing client id={} addr={}: its query buffer is full and it has read no reply for {} seconds",
+               session_.id(), session_.address().peer, limit.patience_s);
+  return true;
 }
 
 }  // namespace redraft::net

@@ -127,6 +127,9 @@ class Client final : private multiplex::ByteStream::Owner {
   void shrink_buffers();
 
   [[nodiscard]] std::size_t unparsed_bytes() const { return session_.input.size(); }
+  // Returns true if the client is deadlocked: its requests wait until it reads replies, but it apparently reads only
+  // after sending more than its query buffer holds. Call it once a second.
+  [[nodiscard]] bool is_stuck();
 
   // The following members are bookkeeping for the class `Clients`.
   std::size_t* count = nullptr;  // the count for maxclients that includes this client, if there is one
@@ -136,7 +139,6 @@ class Client final : private multiplex::ByteStream::Owner {
   std::size_t kept_bytes = 0;     // capacity of the large output buffer that this client may keep while it is empty
   std::size_t counted_unsent = 0;
   std::uint64_t crowd_place = 0;   // position in the queue of clients that wait for client-memory-max; 0 if not queued
-  replica::StallWatch stuck;       // of its replies, while its requests wait for that
   std::size_t counted_memory = 0;  // its memory, as last added to the total for maxmemory-clients
 
  private:
@@ -194,6 +196,7 @@ class Client final : private multiplex::ByteStream::Owner {
   bool closing_ = false;  // `close_after_output` has been called
   bool closed_unread_ = false;
   bool gave_up_ = false;  // it has half-closed after waiting for a reply, and not right after sending
+  replica::StallWatch reading_replies_;
 };
 
 }  // namespace redraft::net

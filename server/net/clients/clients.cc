@@ -214,18 +214,6 @@ void Clients::report_close(std::uint64_t number) {
   if (found != by_number_.end()) found->second->on_closed_unread(has_given_up(found->second->descriptor()));
 }
 
-// Detects a deadlocked client: its requests wait until it reads replies, but it apparently reads only after sending
-// more than its query buffer holds. Called once a second.
-bool Clients::is_stuck(Client& client) {
-  const replica::Session& session = client.session();
-  const bool waits = client.paused(Client::Pause::kFull) && session.held(replica::Hold::kSlowReader);
-  client.stuck.check(session.bytes_out, 1, !waits);
-  if (!client.stuck.has_outlasted(limits::kInputOfOne)) return false;
-  say::warning("Closing client id={} addr={}: its query buffer is full and it has read no reply for {} seconds",
-               session.id(), session.address().peer, limits::kInputOfOne.patience_s);
-  return true;
-}
-
 void Clients::count_input(Client& client) {
   const std::size_t unparsed = client.unparsed_bytes();
   unparsed_bytes_ += unparsed - std::exchange(client.counted_bytes, unparsed);
@@ -470,7 +458,7 @@ void Clients::sweep(std::uint64_t now_us) {
     replica::Session& session = client->session();
     client->note_link_waits();
     client->shrink_buffers();
-    if (client->finished() || is_stuck(*client)) {
+    if (client->finished() || client->is_stuck()) {
       leaving_.push_back(number);
     } else if (timeout_ms != 0 && !session.held(replica::Hold::kBlocked) && !session.monitor && !session.subscribed() &&
                !session.proxy.sharded && session.pending.empty() && session.active_ms + timeout_ms < now_ms) {

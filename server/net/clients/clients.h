@@ -132,7 +132,6 @@ class Clients final : public ClientOwner {
   [[nodiscard]] bool is_full(const Client& client) const;
   void resume_full(Client& client);
   void report_close(std::uint64_t number);
-  [[nodiscard]] bool is_stuck(Client& client);
   void count_input(Client& client);
   void hold_back(Client& client);
   void leave_crowd(Client& client);
