@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/commands/feature_level.h"
+
 namespace redraft::replica {
 
 // One of the formats that a node stores or sends. `write` returns a fixed sample as this version encodes it, and `read`
@@ -12,6 +14,7 @@ struct Format {
   const char* name;
   std::string (*write)();
   std::string (*read)(const std::string& bytes);
+  int first_level = commands::kFirstLevel;  // of the samples that this version must read
 };
 
 [[nodiscard]] std::string write_entry();
@@ -27,7 +30,7 @@ inline constexpr auto kFormats = std::to_array<Format>({
     {"entry", &write_entry, &read_entry},
     {"log", &write_log, &read_log},
     {"snapshot", &write_snapshot, &read_snapshot},
-    {"frames", &write_frames, &read_frames},
+    {"frames", &write_frames, &read_frames, commands::kFloorLevel},  // frames are never stored
 });
 
 // Escapes non-printable bytes as \xHH.

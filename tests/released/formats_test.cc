@@ -32,7 +32,7 @@ std::string content(const std::string& path) {
 // Writes the sample files of a format that do not exist yet. A released sample is never rewritten.
 void write_missing(const Format& format) {
   if (std::getenv("REDRAFT_REWRITE") == nullptr) return;
-  for (int level = commands::kFirstLevel; level <= commands::kNewestLevel; ++level) {
+  for (int level = format.first_level; level <= commands::kNewestLevel; ++level) {
     const std::string path = path_of(format, level);
     std::filesystem::create_directories(std::filesystem::path(path).parent_path());
     if (level == commands::kNewestLevel && !std::filesystem::exists(path)) {
@@ -48,7 +48,7 @@ class ReleasedFormat : public testing::TestWithParam<Format> {};
 
 TEST_P(ReleasedFormat, IsReadCompletely) {
   write_missing(GetParam());
-  for (int level = commands::kFirstLevel; level <= commands::kNewestLevel; ++level) {
+  for (int level = GetParam().first_level; level <= commands::kNewestLevel; ++level) {
     const std::string path = path_of(GetParam(), level);
     EXPECT_EQ(GetParam().read(content(path)), content(path + ".txt")) << path;
   }
