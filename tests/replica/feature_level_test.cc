@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <deque>
 
 #include "server/replica/group/cluster_level.h"
 #include "tests/replica/story.h"
@@ -28,12 +29,15 @@ class FeatureLevel : public ReplicaTest {
  protected:
   std::uint8_t level_after_a_write() {
     await_leader();
-    EXPECT_EQ(Talker(*world_, leader().id()).ask({"SET", "k", "v"}), "+OK\r\n");
+    EXPECT_EQ(writers_.emplace_back(*world_, leader().id()).ask({"SET", "k", "v"}), "+OK\r\n");
     return leader().replica().store()->feature_level();
   }
   void hold_at(std::uint32_t level) {
     for (std::uint64_t id = 1; id <= 3; ++id) world_->node(id).settings().values().feature_level_max = level;
   }
+
+ private:
+  std::deque<Talker> writers_;  // a node that is killed tells its clients
 };
 
 TEST_F(FeatureLevel, IsHeldAtTheFloorUntilTheOperatorLetsItRise) {

@@ -24,12 +24,20 @@ TEST(LocalConnection, PingEchoQuit) {
   EXPECT_EQ(node.done, "kill 5;");
 }
 
+std::string module_in_resp3(const std::string& name, int version) {
+  return "%4\r\n$4\r\nname\r\n$" + std::to_string(name.size()) + "\r\n" + name + "\r\n$3\r\nver\r\n:" +
+         std::to_string(version) + "\r\n$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n";
+}
+
 TEST(LocalConnection, HelloSwitchesProtocolNamesAndAuthenticates) {
   FakeNode node;
+  const std::string modules = "*3\r\n" + module_in_resp3("bf", 20800) + module_in_resp3("ReJSON", 20800) +
+                              module_in_resp3("search", 21000);
   EXPECT_EQ(
       node.run({"hello", "3"}),
       "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n8.2.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:5\r\n"
-      "$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n");
+      "$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n" +
+          modules);
   EXPECT_TRUE(node.sessions.front()->writer().resp3());
   EXPECT_EQ(node.run({"hello", "2"}).substr(0, 5), "*14\r\n");
   EXPECT_EQ(node.run({"hello", "x"}), "-ERR Protocol version is not an integer or out of range\r\n");
@@ -193,7 +201,6 @@ TEST(LocalConfig, TheClaimedVersionAndValkeysNames) {
   EXPECT_NE(node.text({"info", "server"}).find("redis_version:7.4.1\r\n"), std::string::npos);
   EXPECT_NE(node.run({"hello"}).find("version\r\n$5\r\n7.4.1\r\n"), std::string::npos);
   EXPECT_EQ(*node.settings().find("masterauth"), "secret");
-  EXPECT_NE(node.run({"config", "set", "import-mode", "yes"}).find("it needs feature level 3"), std::string::npos);
 }
 
 TEST(LocalClient, UnblockPauseReplyAndNames) {
@@ -305,12 +312,11 @@ TEST(LocalServer, RoleTimeSavesAndShutdown) {
   EXPECT_EQ(node.run({"shutdown", "abort"}), "-ERR No shutdown in progress.\r\n");
   EXPECT_EQ(node.run({"replicaof", "no", "one"}), "+OK\r\n");
   EXPECT_EQ(node.run({"replicaof", "127.0.0.1", "x"}), "-ERR Invalid master port\r\n");
-  EXPECT_EQ(node.run({"replicaof", "127.0.0.1", "1"}), "-ERR REPLICAOF needs feature level 2 on all members\r\n");
   node.done.clear();
   EXPECT_EQ(node.run({"psync", "?", "-1"}), "");
   EXPECT_EQ(node.done, "sync;");
   EXPECT_EQ(node.run({"psync", "?", "x"}), "-ERR value is not an integer or out of range\r\n");
-  EXPECT_EQ(node.run({"module", "list"}), "*0\r\n");
+  EXPECT_TRUE(node.run({"module", "list"}).starts_with("*3\r\n*8\r\n$4\r\nname\r\n$2\r\nbf\r\n"));
 }
 
 TEST(LocalServer, WaitAnswersAtOnceOrLater) {

@@ -31,7 +31,8 @@ class Talker final : public ClientEnd {
  public:
   enum class Kind : std::uint8_t { kClient, kProxy };
   Talker(World& world, std::uint64_t node, Kind kind = Kind::kClient) : world_(world), node_(world.node(node)) {
-    number_ = kind == Kind::kProxy ? node_.proxy_connects(*this, 1, /*as_stream=*/true) : node_.client_connects(*this, 1);
+    number_ =
+        kind == Kind::kProxy ? node_.proxy_connects(*this, 1, /*as_stream=*/true) : node_.client_connects(*this, 1);
   }
   void say(const std::string& bytes) { node_.client_sends(number_, bytes); }
   void say(const std::vector<Command>& commands) {
