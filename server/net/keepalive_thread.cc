@@ -80,6 +80,7 @@ void KeepaliveThread::send_last_frame(std::string_view frame) {
 
 void KeepaliveThread::serve_last_frame() {
   std::vector<replica::Keepalive> frames;
+  frames.reserve(keepalives_.size());
   for (const replica::Keepalive& keepalive : keepalives_) {
     frames.push_back({keepalive.link, std::string(last_frame)});
   }
