@@ -52,7 +52,7 @@ class Replier {
   // read further, so that the proxy notices if their client gives up.
   static constexpr std::size_t kLeaderlessMax = std::size_t{1} << 20;
 
-  // What `refuse_waiting` has done since a leader last accepted the client.
+  // Records the refusals of `refuse_waiting` since a leader last accepted the client.
   struct Outage {
     bool has_refused = false;
     std::size_t read_to_refuse = 0;  // how much of the next, incomplete request is wanted, so that it can be refused

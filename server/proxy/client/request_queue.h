@@ -20,7 +20,7 @@ namespace redraft::proxy {
 //                |<--- unanswered --->|
 class RequestQueue {
  public:
-  // What the next leader is told about the oldest unanswered request.
+  // The next leader gets these facts about the oldest unanswered request.
   struct Oldest {
     std::uint64_t since_ms = 0;  // when all earlier requests had been answered
     bool interrupted = false;    // the request is a blocking command that a change of leader has interrupted

@@ -161,8 +161,8 @@ struct StateMachine::TransactionPlan {
     kAfterRehearsal,  // it has commands that cannot be undone, so a dry run without them decides whether it runs
   };
 
-  // What happens if a queued command lacks memory. Redis never refuses a command for that once EXEC has begun, so the
-  // others should not run without it.
+  // Decides the outcome if a queued command lacks memory. Redis never refuses a command for that once EXEC has begun,
+  // so the others should not run without it.
   enum class OnShortage : std::uint8_t {
     kNothing,  // the replies are not measured
     kDiscard,  // no command has had an effect, so the transaction is discarded even without an undo log

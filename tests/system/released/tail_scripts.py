@@ -45,7 +45,7 @@ return type(reply) == 'table' and reply.err and 0 or 1
 """
 CALL_DIGEST = hashlib.sha1(CALL.encode()).hexdigest()
 
-# What a script can learn without a command. Each is evaluated in a script and in a function.
+# These Lua expressions read the environment without a command. Each is evaluated in a script and in a function.
 EXPRESSIONS = [
     "redis.REDIS_VERSION", "redis.REDIS_VERSION_NUM", "_VERSION", "server", "names(_G)", "names(redis)",
     "names(string)", "names(table)", "names(math)", "names(os)", "names(cjson)", "names(cmsgpack)", "names(struct)",

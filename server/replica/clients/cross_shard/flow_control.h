@@ -23,7 +23,7 @@ class FlowControl : private ClientComponent {
   using Admission = Group::Admission;
   using Arguments = std::span<const std::string_view>;
 
-  // What a request moves between the shards.
+  // Counts the bytes that a request moves between the shards.
   struct Size {
     std::uint64_t request_bytes = 0;
     std::uint64_t value_bytes = 0;  // the stored values and the replies
