@@ -32,14 +32,4 @@ void Raft::hand_over_for_drain() {
   check_transfer();
 }
 
-// A leader of an earlier release does not know who is drained, and accepts no writes while it tries to transfer. If it
-// keeps trying, as it does at shutdown, this node takes the leadership in order to pass it on.
-bool Raft::declines_transfer() {
-  if (!is_drained(config_.id)) return false;
-  const std::uint64_t timeout = config_.election_timeout_ticks;
-  if (now_ticks_ >= transfer_offers_end_tick_) transfer_offers_begin_tick_ = now_ticks_;
-  transfer_offers_end_tick_ = now_ticks_ + timeout + timeout / 2;
-  return now_ticks_ < transfer_offers_begin_tick_ + 2 * timeout;
-}
-
 }  // namespace redraft::raft

@@ -226,7 +226,7 @@ void Raft::receive(const Envelope& envelope, RequestVoteReply& reply) {
 
 void Raft::receive(const Envelope& envelope, TimeoutNow& /*request*/) {
   // Without pre-vote, which voters would refuse while the leader lives (pitfall A6: transfer with pre-vote).
-  if (!is_leader() && leader_ == envelope.from && !declines_transfer() && may_vote_) campaign(false, true, false);
+  if (!is_leader() && leader_ == envelope.from && !is_drained(config_.id) && may_vote_) campaign(false, true, false);
 }
 
 }  // namespace redraft::raft

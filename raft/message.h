@@ -102,7 +102,7 @@ struct ReadIndexRequest {
   Term term;
   ReadId id;  // the asking core's own number, new for every request (pitfall C2)
   // The sender counts toward quorum and its term is durable, so the request also acknowledges the leader, as the reply
-  // to a round would. Releases before 0.4.0 do not set it.
+  // to a round would.
   bool confirms_leader = false;
   // Unless it is 0, the request is for the reads that a proxy has sent to the leader with this mark, and needs no
   // reply. `id` is then 0, so the follower ignores the reply of a release that knows no marks.

@@ -134,7 +134,6 @@ class Raft {
   void tick_leader();
   void hand_over_for_disk();
   void hand_over_for_drain();
-  [[nodiscard]] bool declines_transfer();
   void become_follower(Term term, NodeId leader);
   void forget_leadership();
   void set_hard_state(HardState hard_state);
@@ -266,9 +265,6 @@ class Raft {
   bool hard_state_dirty_ = false;
   bool disk_full_ = false;
   std::vector<NodeId> drained_;  // may include this node
-  // The present series of TimeoutNow messages to this node while it is drained.
-  std::uint64_t transfer_offers_begin_tick_ = 0;
-  std::uint64_t transfer_offers_end_tick_ = 0;
   bool restart_log_ = false;  // found at start: Restored::restart_log
 
   // Volatile state on all servers.

@@ -338,11 +338,7 @@ class Diagnosis {
     }
   }
 
-  // Releases before 0.4.0 do not report the limit of the control group.
-  [[nodiscard]] double machine_memory() const {
-    const double usable = info_.number("raft_usable_memory_bytes");
-    return usable > 0 ? usable : info_.number("total_system_memory");
-  }
+  [[nodiscard]] double machine_memory() const { return info_.number("raft_usable_memory_bytes"); }
 
   void check_room_for_indexes() {
     const double available = info_.number("search_memory_available");

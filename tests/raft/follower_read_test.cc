@@ -92,7 +92,7 @@ TEST(FollowerRead, AnotherIncarnationNeedsARound) {
   EXPECT_FALSE(answers_at_once(bench, 3, true, 999));
 }
 
-TEST(FollowerRead, ARequestOfAnEarlierReleaseNeedsARound) {
+TEST(FollowerRead, ARequestThatDoesNotConfirmTheLeaderNeedsARound) {
   Bench bench;
   lead_and_commit(bench);
   EXPECT_FALSE(answers_at_once(bench, 3, false));

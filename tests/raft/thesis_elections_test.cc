@@ -317,17 +317,16 @@ const Rule kElections[] = {
        bench.tick(bench.config.election_timeout_ticks);
        EXPECT_EQ(bench.raft->role(), Role::kPreCandidate);
      }},
-    {"DrainedRelievesAnOldLeader", "3.10: a leader that keeps choosing a drained voter does not know better",
+    {"DrainedDeclinesATransfer", "3.10: a leader may choose a voter before it hears that the voter is drained",
      [] {
        Bench bench;
        bench.step(Drained{NodeId{1}, true});
        for (int offer = 0; offer < 3; ++offer) {
-         EXPECT_EQ(bench.raft->role(), Role::kFollower);
          bench.tick(bench.config.election_timeout_ticks);
          bench.receive(2, append(1, 1, 1));
          bench.receive(2, TimeoutNow{Term{1}});
+         EXPECT_EQ(bench.raft->role(), Role::kFollower);
        }
-       EXPECT_EQ(bench.raft->role(), Role::kCandidate);
      }},
     {"DiskFullStandsLast", "Storage-faults row 7: who has no room leads only where nobody else stands",
      [] {

@@ -173,7 +173,7 @@ void Peers::receive_claim(const PeerLink& link, bool is_from_leader) {
       return;
     case Relation::kMayHaveReplaced:  // the other node dials again
       return;
-    case Relation::kHasReplaced:  // an earlier release does not understand that it was replaced
+    case Relation::kHasReplaced:  // the other node has not fenced itself
       if (!address) return;
       return mismatches_.note({0, 0, host_and_port(address->host, address->port),
                                "is in a group that this one has replaced, and may still serve its old data"});
