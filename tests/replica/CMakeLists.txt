@@ -5,6 +5,6 @@ redraft_test(replica_test audit_test.cc events_test.cc feature_level_test.cc fou
 if(NOT REDRAFT_SANITIZE)  # whose operators are not counted
   redraft_test(allocation_test allocation_test.cc LINK replica allocations fault_file_system)
 endif()
-redraft_test(lone_node_test early_clients_test.cc process_samples_test.cc replicaof_test.cc proposing_test.cc log_limit_test.cc once_test.cc snapshot_attempts_test.cc turn_bounds_test.cc LINK replica fault_file_system)
+redraft_test(lone_node_test early_clients_test.cc process_samples_test.cc replicaof_test.cc proposing_test.cc log_limit_test.cc once_test.cc snapshot_attempts_test.cc turn_bounds_test.cc waiting_clients_test.cc LINK replica fault_file_system)
 redraft_test(membership_test client_limits_test.cc map_changes_test.cc membership_test.cc read_marks_test.cc revocations_test.cc transfer_window_test.cc LINK replica)
 add_subdirectory(search)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -111,8 +112,9 @@ class LoneHost final : public Host {
 
   void output_ready(Session&) override {}
   void close_client(Session&) override {}
-  void pause_reading(Session&) override {}
-  void resume_reading(Session&) override {}
+  std::set<SessionId> paused;
+  void pause_reading(Session& session) override { paused.insert(session.id()); }
+  void resume_reading(Session& session) override { paused.erase(session.id()); }
   void set_peers(std::span<const PeerAddress>) override {}
   bool send(LinkId, Frame) override { return false; }
   std::size_t unsent_bytes(LinkId) const override { return 0; }

@@ -12,13 +12,8 @@ constexpr std::size_t kPastLimitMax = std::size_t{16} << 20;
 
 }  // namespace
 
-Backpressure::Backpressure(const ClientServices& services) : ClientComponent(services) {}
-
-void Backpressure::hold_for_log(Session& session) {
-  session.hold(Hold::kBackpressure);
-  host_.pause_reading(session);
-  waiting_.push_back(session.id());
-}
+Backpressure::Backpressure(const ClientServices& services)
+    : ClientComponent(services), waiting_(host_, sessions_, client_waits::kLogSpace) {}
 
 // A client that requests more than it reads has to wait, so that it cannot fill this node's memory with replies. A
 // client that has sent at least as many bytes as its unsent replies does not wait, because libraries write a whole

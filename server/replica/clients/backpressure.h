@@ -1,9 +1,9 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
 
 #include "server/replica/clients/client_services.h"
+#include "server/replica/clients/waiting_clients.h"
 #include "server/replica/slice.h"
 
 namespace redraft::replica {
@@ -29,7 +29,7 @@ class Backpressure : private ClientComponent {
     return group_.state().replaying() && !group_.has_replayed_log() && group_.machine_memory().known();
   }
   // Holds a session whose next write does not fit into the log pipeline, and stops reading its socket.
-  void hold_for_log(Session& session);
+  void hold_for_log(Session& session) { waiting_.add(session); }
   // Holds the session and returns true if it has too many unsent replies. The host reports when it has sent those
   // replies, which ends the hold.
   [[nodiscard]] bool hold_slow_reader(Session& session);
@@ -40,18 +40,15 @@ class Backpressure : private ClientComponent {
   void release(Process process) {
     const Slice slice(host_);
     while (!waiting_.empty() && ((group_.room_for(0) && !awaits_replay()) || !group_.leading())) {
-      Session* session = sessions_.find(waiting_.front());
-      waiting_.pop_front();
+      Session* session = waiting_.end_first_wait();
       if (session == nullptr) continue;
-      host_.resume_reading(*session);
-      session->release(Hold::kBackpressure);
       process(*session);
       if (session->held(Hold::kBackpressure) || slice.over()) return;
     }
   }
 
  private:
-  std::deque<SessionId> waiting_;  // the sessions that wait for space in the log pipeline, oldest first
+  WaitingClients<> waiting_;
 };
 
 }  // namespace redraft::replica

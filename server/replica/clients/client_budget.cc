@@ -91,7 +91,9 @@ ClientBudget::ClientBudget(const ClientServices& services, const RunningCommand&
       shard_links_(services.peers.shard_links()),
       machine_(services.group.machine_memory()),
       running_(running),
-      closer_(closer) {}
+      closer_(closer),
+      waiting_(host_, sessions_, client_waits::kMemoryBudget),
+      throttled_(host_, sessions_, client_waits::kNextIteration) {}
 
 void ClientBudget::connected(Session& session) {
   machine_.note_growth(kSmallBytes);
@@ -106,19 +108,12 @@ void ClientBudget::received(Session& session, std::size_t bytes) {
   // Requests are copied again when they run, and no client can be closed before the turn ends.
   turn_input_bytes_ += bytes;
   const bool fits = turn_input_bytes_ < machine_.free_budget() / kFreeBytesPerInputByte;
-  if (fits || group_.applying() || session.address().on_link) return;
-  host_.pause_reading(session);
-  throttled_.push_back(session.id());
+  if (!fits && !group_.applying() && !session.address().on_link) throttled_.add(session);
 }
 
 void ClientBudget::resume_throttled() {
   turn_input_bytes_ = 0;
-  for (std::size_t left = std::min(throttled_.size(), kThrottledPerTurn); left > 0; --left) {
-    Session* const session = sessions_.find(throttled_.front());
-    throttled_.pop_front();
-    if (session != nullptr && !session->held(Hold::kBudget) && !session->held(Hold::kBackpressure))
-      host_.resume_reading(*session);
-  }
+  for (std::size_t left = std::min(throttled_.size(), kThrottledPerTurn); left > 0; --left) throttled_.end_first_wait();
 }
 
 // ---- Admission
@@ -157,13 +152,13 @@ bool ClientBudget::may_grow_reply(const Session& session, std::size_t size, std:
 ClientBudget::Admission ClientBudget::admit_input(Session& session, std::uint64_t held, std::uint64_t missing) {
   if (held + missing > request_bytes_max()) return Admission::kRefuse;
   if (passes(session, missing, machine_.budget() / 4 * 3)) return Admission::kPropose;
-  return wait(session, {.session = session.id(), .bytes = missing, .receives = true});
+  return wait(session, {.bytes = missing, .receives = true});
 }
 
 ClientBudget::Admission ClientBudget::admit_write(Session& session, std::uint64_t bytes, std::uint64_t reply_bytes) {
   const bool has_waited = session.budget.turn != Turn::kNone && receiver_ != session.id();
   if (passes(session, has_waited ? bytes : bytes + reply_bytes, machine_.budget() / 2)) return Admission::kPropose;
-  return wait(session, {.session = session.id(), .bytes = bytes, .reply_bytes = reply_bytes});
+  return wait(session, {.bytes = bytes, .reply_bytes = reply_bytes});
 }
 
 ClientBudget::Admission ClientBudget::retry_read(Session& session, std::uint64_t bytes) {
@@ -172,17 +167,14 @@ ClientBudget::Admission ClientBudget::retry_read(Session& session, std::uint64_t
   if (bytes > machine_.budget() || group_.applying()) return Admission::kRefuse;
   // A read that lacks working memory knows only a lower bound of its needs, so each attempt asks for more.
   const bool had_turn = session.budget.turn != Turn::kNone;
-  return wait(session, {.session = session.id(), .bytes = had_turn ? std::max(bytes, 2 * free_bytes()) : bytes});
+  return wait(session, {.bytes = had_turn ? std::max(bytes, 2 * free_bytes()) : bytes});
 }
 
-ClientBudget::Admission ClientBudget::wait(Session& session, const Waiter& waiter) {
+ClientBudget::Admission ClientBudget::wait(Session& session, const Need& need) {
   const Turn turn = std::exchange(session.budget.turn, Turn::kNone);
   if (turn == Turn::kLastTry) return Admission::kRefuse;
-  if (session.held(Hold::kBudget)) return Admission::kWait;
   if (waiting_.empty()) progress_us_ = now_.monotonic_us;
-  turn == Turn::kGiven ? waiting_.push_front(waiter) : waiting_.push_back(waiter);
-  session.hold(Hold::kBudget);
-  host_.pause_reading(session);
+  waiting_.add(session, turn == Turn::kGiven ? QueueEnd::kFront : QueueEnd::kBack, need);
   return Admission::kWait;
 }
 
@@ -224,15 +216,15 @@ void ClientBudget::end_turns() {
   receiver_ = kNoSession;
 }
 
-ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
+ClientBudget::Turn ClientBudget::turn_of(const Need& need) const {
   const std::uint64_t budget = machine_.budget();
-  const std::uint64_t wanted = waiter.bytes + waiter.reply_bytes;
-  if (!waiter.receives && wanted + budget / 2 <= free_bytes()) return Turn::kGiven;
+  const std::uint64_t wanted = need.bytes + need.reply_bytes;
+  if (!need.receives && wanted + budget / 2 <= free_bytes()) return Turn::kGiven;
   if (receiver_ != kNoSession) return Turn::kNone;
   const std::uint64_t waited_us = excess(now_.monotonic_us, progress_us_);
   const bool is_quiet = reserved_ == 0 && host_.unsent_to_clients() <= budget / 8 && waited_us > 0;
-  if (is_quiet && waiter.bytes <= free_bytes()) return Turn::kGiven;
-  if (wanted < free_bytes() && (waiter.receives || waited_us > kShortPatience_us)) return Turn::kGiven;
+  if (is_quiet && need.bytes <= free_bytes()) return Turn::kGiven;
+  if (wanted < free_bytes() && (need.receives || waited_us > kShortPatience_us)) return Turn::kGiven;
   if (reserved_for_shards_ != 0) return Turn::kNone;  // those requests end in any case, however slow the link is
   const bool is_hopeless = is_quiet && free_bytes() >= budget / 4 * 3;
   return waited_us > (is_hopeless ? kShortPatience_us : kLongPatience_us) ? Turn::kLastTry : Turn::kNone;
@@ -240,16 +232,17 @@ ClientBudget::Turn ClientBudget::turn_of(const Waiter& waiter) const {
 
 // Returns the waiter to resume, or the end if there is none. The first waiter may need memory that later waiters hold
 // in partial requests. Such a waiter runs first if it needs little more memory, and is also the first to be refused.
-std::deque<ClientBudget::Waiter>::iterator ClientBudget::next_waiter() {
+WaitingClients<ClientBudget::Need>::Position ClientBudget::next_waiter() const {
   const auto first = waiting_.begin();
-  const Turn turn = sessions_.find(first->session) == nullptr ? Turn::kGiven : turn_of(*first);
+  const Turn turn = sessions_.find(first->session) == nullptr ? Turn::kGiven : turn_of(first->need);
   if (turn == Turn::kGiven) return first;
   if (turn == Turn::kNone && (receiver_ != kNoSession || reserved_ != 0)) return waiting_.end();
-  const auto holder = std::ranges::find_if(waiting_, [&](const Waiter& waiter) {
-    const Session* const session = sessions_.find(waiter.session);
+  const auto holder = std::ranges::find_if(waiting_, [&](const auto& waiter) {
+    const auto& [id, need] = waiter;
+    const Session* const session = sessions_.find(id);
     const std::uint64_t held = session == nullptr ? 0 : request_bytes(*session);
-    if (turn == Turn::kLastTry) return held >= kLargeHolderBytes && turn_of(waiter) != Turn::kNone;
-    return held > kSmallBytes && (!waiter.receives || waiter.bytes <= held) && turn_of(waiter) == Turn::kGiven;
+    if (turn == Turn::kLastTry) return held >= kLargeHolderBytes && turn_of(need) != Turn::kNone;
+    return held > kSmallBytes && (!need.receives || need.bytes <= held) && turn_of(need) == Turn::kGiven;
   });
   return holder == waiting_.end() && turn == Turn::kLastTry ? first : holder;
 }
@@ -273,21 +266,18 @@ void ClientBudget::release(const std::function<void(Session&)>& resume) {
   for (std::size_t left = waiting_.size(); left > 0 && !slice.over(); --left, end_turns()) {
     const auto next = next_waiter();
     if (next == waiting_.end()) return;
-    const Waiter first = *next;
-    Session* const session = sessions_.find(first.session);
-    const Turn turn = turn_of(first);
+    const Need need = next->need;
+    const Turn turn = turn_of(need);
     if (next == waiting_.begin() && turn != Turn::kLastTry) progress_us_ = now_.monotonic_us;
-    waiting_.erase(next);
+    Session* const session = waiting_.end_wait(next);
     if (session == nullptr) continue;
-    if (first.receives) {
-      receiver_ = first.session;
+    if (need.receives) {
+      receiver_ = session->id();
       received_request_ = session->command_number;
     }
     session->budget.turn = turn;
-    session->release(Hold::kBudget);
-    host_.resume_reading(*session);
     resume(*session);
-    if (!first.receives) session->budget.turn = Turn::kNone;
+    if (!need.receives) session->budget.turn = Turn::kNone;
   }
 }
 

@@ -9,6 +9,7 @@
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/closer.h"
 #include "server/replica/clients/running_command.h"
+#include "server/replica/clients/waiting_clients.h"
 
 namespace redraft::replica {
 
@@ -64,8 +65,7 @@ class ClientBudget : private ClientComponent {
   static constexpr std::uint32_t kWriteWaitMax_s = 15;
 
   using Turn = BudgetUse::Turn;
-  struct Waiter {
-    SessionId session = kNoSession;
+  struct Need {
     std::uint64_t bytes = 0;
     std::uint64_t reply_bytes = 0;  // an estimate, so the request may run without them if nobody else needs memory
     bool receives = false;          // it keeps its turn until its request or transaction is complete
@@ -79,9 +79,9 @@ class ClientBudget : private ClientComponent {
   [[nodiscard]] std::uint64_t free_bytes() const { return excess(machine_.free_budget(), reserved_); }
   [[nodiscard]] bool passes(const Session& session, std::uint64_t bytes, std::uint64_t kept_free);
   [[nodiscard]] bool may_grow_reply(const Session& session, std::size_t size, std::size_t more);
-  [[nodiscard]] Admission wait(Session& session, const Waiter& waiter);
-  [[nodiscard]] Turn turn_of(const Waiter& waiter) const;
-  [[nodiscard]] std::deque<Waiter>::iterator next_waiter();
+  [[nodiscard]] Admission wait(Session& session, const Need& need);
+  [[nodiscard]] Turn turn_of(const Need& need) const;
+  [[nodiscard]] WaitingClients<Need>::Position next_waiter() const;
   void end_turns();
   void resume_throttled();
   void evict_stalled(Victims<Session>& stalled, Session* receiver);
@@ -93,8 +93,8 @@ class ClientBudget : private ClientComponent {
   const RunningCommand& running_;
   Closer& closer_;
 
-  std::deque<Waiter> waiting_;
-  std::deque<SessionId> throttled_;
+  WaitingClients<Need> waiting_;
+  WaitingClients<> throttled_;
   std::deque<Reservation> reservations_;  // in the order of the log
   std::uint64_t reserved_ = 0;
   std::uint64_t reserved_for_shards_ = 0;  // a part of `reserved_`

@@ -15,7 +15,11 @@ using commands::MemoryDemand;
 
 MemoryAdmission::MemoryAdmission(const ClientServices& services, Refusals& refusals, Proposer& proposer,
                                  ClientBudget& budget)
-    : ClientComponent(services), refusals_(refusals), proposer_(proposer), budget_(budget) {}
+    : ClientComponent(services),
+      refusals_(refusals),
+      proposer_(proposer),
+      budget_(budget),
+      waiting_(host_, sessions_, client_waits::kDataMemory) {}
 
 // As in Redis, when nothing can be evicted, refuse the commands that need memory, and a transaction that has one.
 bool MemoryAdmission::out_of_memory(const Session& session, const Command& command) {
@@ -64,7 +68,7 @@ Group::Admission MemoryAdmission::admit(Session& session, const Command& command
   }
   if (!demand.any()) return Group::Admission::kPropose;
   Group::Admission admission = Group::Admission::kWait;
-  const bool is_first = !waiting_.empty() && waiting_.front() == session.id();
+  const bool is_first = retried_.session == session.id();
   if (waiting_.empty() || is_first) {
     const std::uint64_t unproposed = proposer_.unproposed_bytes();
     if (group_.has_memory_for(demand, unproposed)) return Group::Admission::kPropose;
@@ -82,8 +86,8 @@ Group::Admission MemoryAdmission::admit(Session& session, const Command& command
                      group_.exceeds_data_limit(bytes_needed(demand, is_transaction)) ? commands::kOverDataMax
                                                                                      : commands::kOverBudget);
   if (admission == Group::Admission::kWait) {
-    session.hold(Hold::kMemory);
-    if (!is_first) waiting_.push_back(session.id());
+    const bool keeps_place = is_first && retried_.number == session.command_number;
+    waiting_.add(session, keeps_place ? QueueEnd::kFront : QueueEnd::kBack);
   }
   return admission;
 }

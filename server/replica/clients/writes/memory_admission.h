@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -11,6 +10,7 @@
 #include "server/replica/clients/client_budget.h"
 #include "server/replica/clients/client_services.h"
 #include "server/replica/clients/refusals.h"
+#include "server/replica/clients/waiting_clients.h"
 #include "server/replica/clients/writes/proposer.h"
 #include "server/replica/slice.h"
 
@@ -42,22 +42,20 @@ class MemoryAdmission : private ClientComponent {
                                        Arguments arguments) const;
   [[nodiscard]] bool any_waiting() const { return !waiting_.empty(); }
 
-  // Calls `process` for the sessions that wait for memory, oldest first. A session stays at the front of the queue
+  // Calls `process` for the sessions that wait for memory, oldest first. A session returns to the front of the queue
   // until one of its commands has been dispatched, so that a large write is not starved.
   template <class Process>
   void release(Process process) {
     if (waiting_.empty()) return;
     const Slice slice(host_);
     do {
-      const SessionId id = waiting_.front();
-      if (Session* const session = sessions_.find(id)) {
+      if (Session* const session = waiting_.end_first_wait()) {
         const std::uint64_t dispatched = session->command_number;
-        session->release(Hold::kMemory);
+        retried_ = {session->id(), dispatched + 1};
         process(*session);
+        retried_ = {};
         if (session->held(Hold::kMemory) && session->command_number == dispatched) return;
-        if (session->held(Hold::kMemory)) waiting_.push_back(id);
       }
-      waiting_.pop_front();
       has_progressed_ = true;
     } while (!waiting_.empty() && !slice.over());
   }
@@ -65,13 +63,19 @@ class MemoryAdmission : private ClientComponent {
   [[nodiscard]] bool take_progress() { return std::exchange(has_progressed_, false); }
 
  private:
+  struct Request {
+    SessionId session = kNoSession;
+    std::uint64_t number = 0;
+  };
+
   [[nodiscard]] std::uint64_t bytes_needed(const commands::MemoryDemand& demand, bool is_transaction) const;
 
   Refusals& refusals_;
   Proposer& proposer_;
   ClientBudget& budget_;
 
-  std::deque<SessionId> waiting_;
+  WaitingClients<> waiting_;
+  Request retried_;  // the write that `release` is trying again
   std::vector<std::string_view> read_arguments_;
   bool has_progressed_ = false;
 };
