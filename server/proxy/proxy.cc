@@ -76,6 +76,7 @@ void Proxy::tick() {
   upstream_.links.advance(upstream_.election_timeout_ms, /*may_pause=*/watch_.is_idle(),
                           upstream_.memory.extra_credit_max());
   upstream_.may_reroute = std::ranges::any_of(detours_, [](const auto& one) { return one.second.wants_reroute(); });
+  for (const auto& [number, client] : clients_) client->check_for_stall(kTick_ms);
   advance_clients();
   if (upstream_.is_standalone()) choose_routes(upstream_.demand == Demand::kStalled);
   if (upstream_.is_standalone()) upstream_.report = describe();

@@ -5,8 +5,6 @@
 #include <new>
 #include <utility>
 
-#include "server/replica/client_limits.h"
-
 namespace redraft::proxy {
 namespace {
 
@@ -14,7 +12,6 @@ constexpr std::uint64_t kIdleAfter_ms = 1000;
 constexpr std::size_t kUncountedMax = 4096;
 constexpr std::size_t kTurnBacklogMax = std::size_t{1} << 20;  // of a long request that waits for its leader
 constexpr std::size_t kLeaderlessTurnMax = std::size_t{16} << 20;
-constexpr std::uint64_t kStalledMax_ms = std::uint64_t{1000} * replica::client_limits::kShortProxy.patience_s;
 constexpr std::uint64_t kHandshakeMax_ms = 30'000;
 
 }  // namespace
@@ -46,6 +43,7 @@ void ProxyClient::on_data(std::string_view bytes) {
   const std::uint64_t now_ms = upstream_.host.now_ms();
   own_.proxied().set_time(now_ms);
   is_active_ = true;
+  sending_request_ = {};
   try {
     route_if_sharded();
     if (!side().is_timing() && upstream_.is_standalone()) side().start_timing(upstream_.host.now_us());
@@ -83,7 +81,7 @@ void ProxyClient::schedule_write() {
 }
 
 void ProxyClient::on_written() {
-  unstalled_ms_ = upstream_.host.now_ms();
+  reading_replies_ = {};
   schedule();
 }
 
@@ -286,20 +284,21 @@ void ProxyClient::advance(std::uint64_t now_ms) {
   schedule();
   if (client_->in_handshake() && now_ms > began_ms_ + kHandshakeMax_ms)
     close_now(CloseReason::kTlsHandshake, "timeout");
-  check_for_stall(now_ms);
   if (now_ms > side().input_ms() + kIdleAfter_ms && std::exchange(is_active_, false)) client_->shrink_buffers();
   if (!done_ && !side().closing()) for_each_leader([now_ms](LeaderConnection& leader) { leader.advance(now_ms); });
 }
 
 // A client that writes its whole pipeline before it reads would wait for ever. One that has stopped reading, or has
 // stopped in the middle of a long request, keeps memory for which others are waiting.
-void ProxyClient::check_for_stall(std::uint64_t now_ms) {
+void ProxyClient::check_for_stall(std::uint64_t interval_ms) {
   const bool reads = std::exchange(last_unsent_, client_->unsent()) != client_->unsent();
-  if (!upstream_.memory.is_short() || !is_writing() || (takes_requests() && reads)) unstalled_ms_ = now_ms;
-  if (!memory_.requests().is_turn() || !upstream_.memory.any_request_waits() || !takes_requests())
-    receiving_ms_ = now_ms;
-  const std::uint64_t progress_ms = std::min(unstalled_ms_, std::max(receiving_ms_, side().input_ms()));
-  if (now_ms > progress_ms + kStalledMax_ms) close_now(CloseReason::kStalled);
+  const ClientMemory& memory = upstream_.memory;
+  reading_replies_.count(memory.is_short() && is_writing() && !(takes_requests() && reads), interval_ms);
+  sending_request_.count(memory_.requests().is_turn() && memory.any_request_waits() && takes_requests(), interval_ms);
+  if (reading_replies_.has_outlasted(replica::client_limits::kShortProxy) ||
+      sending_request_.has_outlasted(replica::client_limits::kLongRequestsAtProxy)) {
+    close_now(CloseReason::kStalled);
+  }
 }
 
 }  // namespace redraft::proxy

@@ -10,6 +10,7 @@
 #include "server/proxy/leader_connection.h"
 #include "server/proxy/routing/request_router.h"
 #include "server/proxy/upstream.h"
+#include "server/replica/client_limits.h"
 
 namespace redraft::proxy {
 
@@ -28,6 +29,8 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   void begin_with(std::string_view input, bool half_closed);
   // Handles timeouts and retries. Called ten times a second.
   void advance(std::uint64_t now_ms);
+  // Closes the client if it has kept memory from others for too long. Called once per interval, before `advance`.
+  void check_for_stall(std::uint64_t interval_ms);
   void shard_replaced(ShardId shard);
   // Acts on all events since the last call. Called once per event loop iteration, outside the sockets' callbacks.
   void process() noexcept;
@@ -84,7 +87,6 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   [[nodiscard]] bool write_messages();
   void apply_limits();
   void close_now(CloseReason reason, std::string_view detail = {});
-  void check_for_stall(std::uint64_t now_ms);
   [[nodiscard]] bool lacks_leader() const;
   [[nodiscard]] bool takes_requests() const;
   [[nodiscard]] ClientSide& side() const { return forwarder_->side(); }
@@ -109,9 +111,9 @@ class ProxyClient final : private multiplex::ByteStream::Owner,
   std::size_t write_buffer_size_ = 0;  // the socket keeps the whole buffer of that write until its last byte is sent
   ClientMemory::Account memory_{upstream_.memory, [this] { schedule(); }};
   std::size_t last_unsent_ = 0;
-  std::uint64_t unstalled_ms_ = 0;
+  replica::StallWatch reading_replies_;
+  replica::StallWatch sending_request_;
   std::uint64_t began_ms_ = 0;
-  std::uint64_t receiving_ms_ = 0;  // the last time at which the client could not be expected to send
   std::string close_detail_;
 };
 

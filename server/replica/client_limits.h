@@ -30,27 +30,36 @@ inline constexpr ClientLimit kFullNode{.patience_s = 0, .spares_no_evict = false
 inline constexpr ClientLimit kInputOfAll{.patience_s = 5, .spares_no_evict = false};
 // This client's unparsed input exceeds client-memory-max, and waits until the client reads its replies.
 inline constexpr ClientLimit kInputOfOne{.patience_s = 5, .spares_no_evict = false};
-// A proxy's clients hold a large part of its free memory.
+// A proxy's clients hold a large part of its free memory, and this client has unread replies.
 inline constexpr ClientLimit kShortProxy{.patience_s = 5, .spares_no_evict = false};
+// Long requests wait for a proxy's memory, and this client has the grant for the rest of its own.
+inline constexpr ClientLimit kLongRequestsAtProxy{.patience_s = 5, .spares_no_evict = false};
 
 }  // namespace client_limits
 
-// Counts the seconds in a row in which a client has held others up and has moved too few bytes.
+// Measures for how long without a break a client has held others up and has moved too few bytes. It adds up the
+// intervals of its checks and reads no clock, so that a pause of this process does not count against the client.
 class StallWatch {
  public:
   // Call it once a second. `total` counts the client's bytes, and must have grown by `needed` unless it `is_excused`.
   void check(std::uint64_t total, std::uint64_t needed, bool is_excused) {
-    stalled_s_ = is_excused || moved(total) >= needed ? 0 : stalled_s_ + 1;
+    count(!is_excused && moved(total) < needed, kSecond_ms);
     total_ = total;
   }
+  // Adds an interval that the caller has judged itself.
+  void count(bool has_stalled, std::uint64_t interval_ms) { stalled_ms_ = has_stalled ? stalled_ms_ + interval_ms : 0; }
   // Returns the bytes since the last check.
   [[nodiscard]] std::uint64_t moved(std::uint64_t total) const { return total - std::min(total, total_); }
-  [[nodiscard]] bool is_stalled() const { return stalled_s_ != 0; }
-  [[nodiscard]] bool has_outlasted(const ClientLimit& limit) const { return stalled_s_ >= limit.patience_s; }
+  [[nodiscard]] bool is_stalled() const { return stalled_ms_ != 0; }
+  [[nodiscard]] bool has_outlasted(const ClientLimit& limit) const {
+    return stalled_ms_ >= kSecond_ms * limit.patience_s;
+  }
 
  private:
+  static constexpr std::uint64_t kSecond_ms = 1000;
+
   std::uint64_t total_ = 0;
-  std::uint32_t stalled_s_ = 0;
+  std::uint64_t stalled_ms_ = 0;
 };
 
 // Chooses the clients to close at a limit.

@@ -24,6 +24,17 @@ TEST(StallWatch, CountsOnlySecondsInARowWithoutProgressOrExcuse) {
   EXPECT_TRUE(watch.has_outlasted(kLimit));
 }
 
+TEST(StallWatch, AddsUpShortIntervals) {
+  constexpr ClientLimit kLimit{.patience_s = 1};
+  StallWatch watch;
+  watch.count(true, 900);
+  watch.count(false, 100);
+  watch.count(true, 900);
+  EXPECT_FALSE(watch.has_outlasted(kLimit));
+  watch.count(true, 100);
+  EXPECT_TRUE(watch.has_outlasted(kLimit));
+}
+
 struct Holder {
   std::uint64_t bytes = 0;
   bool no_evict = false;
